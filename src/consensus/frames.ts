@@ -30,7 +30,7 @@ export type RaftMessage = Exclude<Message, SnapshotOffer>;
 export type WireMessage =
   | { kind: 'raft'; message: RaftMessage }
   | { kind: 'request'; id: number; request: LeaderRequest }
-  | { kind: 'answer'; id: number; index: number }
+  | { kind: 'response'; id: number; index: number }
   | { kind: 'refusal'; id: number; code: ConsensusErrorCode; text: string }
   /** Items of one transfer are numbered from 0. */
   | { kind: 'snapshotItem'; transfer: number; sequence: number; item: SnapshotItem }
@@ -53,7 +53,7 @@ const raftTypes = [
   'heartbeatResponse',
   'timeoutNow',
 ] as const satisfies readonly RaftMessage['type'][];
-const wireKinds = ['request', 'answer', 'refusal', 'snapshotItem', 'snapshotAck', 'snapshotAbort', 'snapshotResume'] as const;
+const wireKinds = ['request', 'response', 'refusal', 'snapshotItem', 'snapshotAck', 'snapshotAbort', 'snapshotResume'] as const;
 /** Lower codes are Raft messages. */
 const wireBase = 32;
 
@@ -88,7 +88,7 @@ function wireFields(wire: Exclude<WireMessage, { kind: 'raft' }>): unknown[] {
   switch (wire.kind) {
     case 'request':
       return [wire.id, wire.request];
-    case 'answer':
+    case 'response':
       return [wire.id, wire.index];
     case 'refusal':
       return [wire.id, wire.code, wire.text];
@@ -263,7 +263,7 @@ function wireMessage(code: number, from: PeerId, to: PeerId, fields: Fields): Wi
       return { kind, message: raftMessage(raftTypes[code], from, to, fields) };
     case 'request':
       return { kind, id: fields.count(), request: leaderRequest(fields.any()) };
-    case 'answer':
+    case 'response':
       return { kind, id: fields.count(), index: fields.count() };
     case 'refusal':
       return { kind, id: fields.count(), code: fields.text() as ConsensusErrorCode, text: fields.text() };

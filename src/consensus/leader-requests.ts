@@ -159,9 +159,9 @@ export class LeaderRequests {
   }
 
   /** Handles a request from another peer, or a response to one from this peer. */
-  receive(from: PeerId, wire: Extract<WireMessage, { kind: 'request' | 'answer' | 'refusal' }>): void {
+  receive(from: PeerId, wire: Extract<WireMessage, { kind: 'request' | 'response' | 'refusal' }>): void {
     switch (wire.kind) {
-      case 'answer':
+      case 'response':
         this.#forwarded.resolve(wire.id, wire.index, from);
         break;
       case 'refusal':
@@ -180,7 +180,7 @@ export class LeaderRequests {
     try {
       if (served >= requestsMax)
         throw new ConsensusError('Busy', 'the leader has too many in-flight requests from this node', { requestsMax });
-      response = { kind: 'answer', id, index: await this.#handleAsLeader(core(), request, nowMs() + requestTimeoutMs) };
+      response = { kind: 'response', id, index: await this.#handleAsLeader(core(), request, nowMs() + requestTimeoutMs) };
     } catch (error) {
       const code = error instanceof ConsensusError ? error.code : 'Stopped';
       response = { kind: 'refusal', id, code, text: errorMessage(error).slice(0, 1000) || code };

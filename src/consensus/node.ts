@@ -322,7 +322,7 @@ export class ConsensusNode {
           const { type, term } = wire.message;
           if (isFromLeader(type) && term >= core.term) this.#recordLeaderContact(term);
           core.step(wire.message);
-        } else if (wire.kind === 'request' || wire.kind === 'answer' || wire.kind === 'refusal')
+        } else if (wire.kind === 'request' || wire.kind === 'response' || wire.kind === 'refusal')
           this.#requests.receive(from, wire);
         else this.#snapshots.receive(from, wire);
       }

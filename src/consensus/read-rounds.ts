@@ -50,7 +50,7 @@ export class ReadRounds {
     return true;
   }
 
-  answered(peer: PeerId, round: number): void {
+  acknowledged(peer: PeerId, round: number): void {
     this.#responses.set(peer, Math.max(round, this.#responses.get(peer) ?? 0));
   }
 

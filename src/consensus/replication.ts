@@ -162,7 +162,7 @@ export class Leadership {
 
   onHeartbeatResponse(from: PeerId, round: number): void {
     this.#progress.get(from)?.alive(this.#options.log.lastIndex);
-    this.#reads.answered(from, round);
+    this.#reads.acknowledged(from, round);
   }
 
   /** Reports that a follower has a snapshot as of `index`; undefined when sending it failed. */

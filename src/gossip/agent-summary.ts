@@ -34,7 +34,7 @@ export interface AgentSummaryOptions {
 
 export class AgentSummary {
   readonly #options: AgentSummaryOptions;
-  readonly #asking: RepeatingTask | undefined;
+  readonly #polling: RepeatingTask | undefined;
   #last = unknown;
   #isReady = false;
 
@@ -43,7 +43,7 @@ export class AgentSummary {
     this.#options = options;
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
     const intervalMs = () => (this.#isReady ? readyIntervalMs : intervalWhileDownMs);
-    this.#asking =
+    this.#polling =
       request &&
       new RepeatingTask({ health: undefined, clock, intervalMs, run: (signal) => this.#poll(request(signal)), onError });
   }
@@ -58,11 +58,11 @@ export class AgentSummary {
   }
 
   start(): void {
-    this.#asking?.start();
+    this.#polling?.start();
   }
 
   async stop(): Promise<void> {
-    await this.#asking?.stop();
+    await this.#polling?.stop();
   }
 
   /** A starved agent is late with every response. If those did not count, its pods would be replaced. */

@@ -192,8 +192,8 @@ export class GossipLoop {
     this.#detector.expect(others, this.#context.clock.monotonicMs(), linksAmong(members));
   }
 
-  isAnswered(peer: string): boolean {
-    return this.#router.isAnswered(peer);
+  getsResponses(peer: string): boolean {
+    return this.#router.getsResponses(peer);
   }
 
   /** How often this peer sends heartbeats. */

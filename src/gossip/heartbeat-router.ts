@@ -47,7 +47,7 @@ export class HeartbeatRouter {
   #responded: ReadonlySet<string> = new Set();
   #answeredEveryMs = heartbeatMs;
   #response: Uint8Array | undefined;
-  #asking = new Set<string>();
+  #awaitingResponse = new Set<string>();
   #timer: Timer | undefined;
 
   constructor(options: HeartbeatRouterOptions) {
@@ -87,7 +87,7 @@ export class HeartbeatRouter {
   }
 
   /** Whether that peer is a worker that gets heartbeats as responses. */
-  isAnswered(peer: string): boolean {
+  getsResponses(peer: string): boolean {
     return this.#responded.has(peer);
   }
 
@@ -127,19 +127,19 @@ export class HeartbeatRouter {
 
   #respondSoon(worker: string): void {
     if (!this.#responded.has(worker)) return;
-    this.#asking.add(worker);
+    this.#awaitingResponse.add(worker);
     this.#timer ??= this.#options.clock.setTimer(batchMs, () => void this.#respondToAll());
   }
 
   async #respondToAll(): Promise<void> {
     const { transport, clock, prepareResponses, onResponse } = this.#options;
-    const asking = this.#asking;
-    this.#asking = new Set();
+    const awaitingResponse = this.#awaitingResponse;
+    this.#awaitingResponse = new Set();
     this.#timer = undefined;
     const timeout = new AbortController();
     await Promise.race([prepareResponses?.(), delayUnlessAborted(clock, prepareTimeoutMs, timeout.signal)]);
     timeout.abort();
-    for (const peer of asking) {
+    for (const peer of awaitingResponse) {
       onResponse?.(peer);
       if (this.#response) transport.send(peer, 'gossip', this.#response);
     }

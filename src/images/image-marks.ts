@@ -117,9 +117,9 @@ export class ImageMarks {
   }
 
   /** Whether any of these marks may use the image without authenticating with its registry. */
-  isOpenTo(id: string, asking: readonly string[]): boolean {
+  isOpenTo(id: string, requesters: readonly string[]): boolean {
     const holders = this.#marks.holders?.[id];
-    return !holders || holders.includes(anonymousMark) || asking.some((one) => holders.includes(one));
+    return !holders || holders.includes(anonymousMark) || requesters.some((one) => holders.includes(one));
   }
 
   /** The marks that may use the image. Undefined: unrestricted, since it was imported, or pulled before this was stored. */
@@ -128,11 +128,11 @@ export class ImageMarks {
   }
 
   /** Records that the registry authorized these marks. An existing unrestricted image stays unrestricted. */
-  async pulledBy(id: string, asking: readonly string[], isNew: boolean): Promise<void> {
+  async pulledBy(id: string, requesters: readonly string[], isNew: boolean): Promise<void> {
     const holders = this.#marks.holders?.[id];
-    if (holders ? this.isOpenTo(id, asking) : !isNew) return;
-    const others = asking.includes(anonymousMark) ? [] : (holders ?? []).slice(asking.length - holdersMax);
-    this.#marks.holders = { ...this.#marks.holders, [id]: [...others, ...asking] };
+    if (holders ? this.isOpenTo(id, requesters) : !isNew) return;
+    const others = requesters.includes(anonymousMark) ? [] : (holders ?? []).slice(requesters.length - holdersMax);
+    this.#marks.holders = { ...this.#marks.holders, [id]: [...others, ...requesters] };
     await this.#write();
   }
 

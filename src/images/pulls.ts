@@ -59,7 +59,7 @@ export class Pulls {
         const id = records.resolve(name);
         return id === undefined ? undefined : records.get(id);
       },
-      isOpenTo: (id, asking) => marks.isOpenTo(id, asking),
+      isOpenTo: (id, requesters) => marks.isOpenTo(id, requesters),
       addedAtMs: (id) => marks.times(id).addedAtMs,
       isImported: (id) => openTo(id, { records, marks }) === 'imported',
       peerClient,
@@ -99,7 +99,7 @@ export class Pulls {
   progress(reference: string): PullProgress | undefined {
     const wanted = formatReference(parseReference(reference));
     const find = <T>(pulls: Map<T, string>) => [...pulls].find(([, name]) => name === wanted)?.[0];
-    const source = find(this.#resolving)?.asked;
+    const source = find(this.#resolving)?.currentHost;
     return find(this.#current)?.progress() ?? (source ? { arrivedBytes: 0, totalBytes: 0, source } : undefined);
   }
 

@@ -13,7 +13,7 @@ const resendMs = 250;
 const pollIntervalMs = 10;
 const agentTimeoutMs = 5_000;
 /** The limit of requests that wait for this node's agent. Further ones are dropped, and their senders repeat them. */
-const answeringMax = 2_000;
+const respondingMax = 2_000;
 
 const requestBytes = 13;
 const responseBytes = 5;
@@ -22,7 +22,7 @@ export interface EndpointSyncBarrierOptions {
   /** The other live nodes that this one hears. */
   living: () => readonly string[];
   /** Workers of a large cluster do not hear each other. This node responds for these, too. */
-  answersFor: () => readonly string[];
+  represented: () => readonly string[];
   send: (to: string, frame: Uint8Array) => boolean;
   /** Resolves when this node's agent has synced the revision. */
   ownAgent: (revision: number, signal: AbortSignal) => Promise<void>;
@@ -38,14 +38,14 @@ interface Wait {
 /** The revision that a node has confirmed, and the last request to it. */
 interface Progress {
   revision: number;
-  asked: { number: number; revision: number; atMs: number };
+  requested: { number: number; revision: number; atMs: number };
 }
 
 export class EndpointSyncBarrier {
   readonly #options: EndpointSyncBarrierOptions;
   readonly #waits = new Set<Wait>();
   readonly #progress = new Map<string, Progress>();
-  readonly #answering = new Set<string>();
+  readonly #responding = new Set<string>();
   #lastNumber = 0;
   #timer: Timer | undefined;
 
@@ -64,8 +64,8 @@ export class EndpointSyncBarrier {
       void this.#respond(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
     } else if (frame[0] === frameTypes.syncResponse && frame.length === responseBytes) {
       const progress = this.#progress.get(from);
-      if (progress?.asked.number === frame.readUInt32BE(1))
-        progress.revision = Math.max(progress.revision, progress.asked.revision);
+      if (progress?.requested.number === frame.readUInt32BE(1))
+        progress.revision = Math.max(progress.revision, progress.requested.revision);
     }
   }
 
@@ -99,10 +99,10 @@ export class EndpointSyncBarrier {
     const progress = this.#progress.get(peer);
     if (progress && progress.revision >= revision) return progress.revision;
     const nowMs = clock.monotonicMs();
-    const hasResponse = progress !== undefined && progress.revision >= progress.asked.revision;
-    if (progress && !hasResponse && nowMs - progress.asked.atMs < resendMs) return progress.revision;
-    const number = progress?.asked.revision === revision ? progress.asked.number : this.#nextNumber();
-    this.#progress.set(peer, { revision: progress?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
+    const hasResponse = progress !== undefined && progress.revision >= progress.requested.revision;
+    if (progress && !hasResponse && nowMs - progress.requested.atMs < resendMs) return progress.revision;
+    const number = progress?.requested.revision === revision ? progress.requested.number : this.#nextNumber();
+    this.#progress.set(peer, { revision: progress?.revision ?? -1, requested: { number, revision, atMs: nowMs } });
     send(peer, encodeRequest(number, revision));
     return progress?.revision ?? -1;
   }
@@ -114,12 +114,12 @@ export class EndpointSyncBarrier {
 
   async #respond(to: string, number: number, revision: number): Promise<void> {
     const key = `${to} ${number}`;
-    if (this.#answering.has(key) || this.#answering.size >= answeringMax) return;
-    this.#answering.add(key);
+    if (this.#responding.has(key) || this.#responding.size >= respondingMax) return;
+    this.#responding.add(key);
     try {
-      const { ownAgent, answersFor, clock } = this.#options;
+      const { ownAgent, represented, clock } = this.#options;
       const signal = timeoutSignal(clock, agentTimeoutMs);
-      const others = answersFor().length > 0 && this.#wait(revision, answersFor, signal);
+      const others = represented().length > 0 && this.#wait(revision, represented, signal);
       await Promise.all([ownAgent(revision, signal), others]);
       const frame = Buffer.alloc(responseBytes);
       frame[0] = frameTypes.syncResponse;
@@ -128,7 +128,7 @@ export class EndpointSyncBarrier {
     } catch {
       // The sender repeats its request while it waits.
     } finally {
-      this.#answering.delete(key);
+      this.#responding.delete(key);
     }
   }
 }

@@ -8,7 +8,7 @@ import type { Network } from '../host/interfaces.ts';
 import { imagesService, type Requester } from '../images/index.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
-import { answeredFor } from '../records/links.ts';
+import { representedBy } from '../records/links.ts';
 import { replicationService } from '../storage/index.ts';
 import type { ServiceHandler } from '../transport/types.ts';
 import { agentSynced, EndpointSyncBarrier } from './endpoint-sync-barrier.ts';
@@ -38,7 +38,7 @@ export async function startServices(
   const barrier = new EndpointSyncBarrier({
     // A witness has no service proxy, so it is not asked.
     living: () => peer.members().flatMap((m) => (m.id === id || holders.isWitness(m.id) || gossip.isDead(m.id) ? [] : m.id)),
-    answersFor: () => answeredFor(id, peer.members(), (member) => !gossip.isDead(member)),
+    represented: () => representedBy(id, peer.members(), (member) => !gossip.isDead(member)),
     send,
     ownAgent: (revision, signal) => agentSynced(sockets, agentSocket, revision, signal),
     clock,

@@ -169,7 +169,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       peer === id ? clock.monotonicMs() - started().formerLeaderMs() : gossip.formerLeaderAtMs(peer, term),
     isAlone: () => consensus !== undefined && isAlone(consensus.status().membership, id),
     heartbeatMs: () => gossip.everyMs(),
-    isAnswered: (peer) => gossip.isAnswered(peer),
+    getsResponses: (peer) => gossip.getsResponses(peer),
     clock,
     leaseClock: host.bootClock,
     onError: (error) => logger.warn({ error }, 'lease renewal failed; retrying'),

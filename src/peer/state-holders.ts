@@ -23,7 +23,7 @@ export class StateHolders {
   readonly #options: StateHoldersOptions;
   #recorded = new Set<string>();
   #witnesses = new Set<string>();
-  readonly #requested = new Map<string, { holds: Promise<boolean>; sinceMs: number; answer?: boolean }>();
+  readonly #requested = new Map<string, { holds: Promise<boolean>; sinceMs: number; result?: boolean }>();
 
   constructor(options: StateHoldersOptions) {
     this.#options = options;
@@ -51,7 +51,7 @@ export class StateHolders {
   takesPart(peer: string): boolean {
     if (this.holdsLog(peer)) return true;
     void this.confirm(peer);
-    return this.#requested.get(peer)?.answer === true;
+    return this.#requested.get(peer)?.result === true;
   }
 
   /** Never rejects. */
@@ -61,10 +61,10 @@ export class StateHolders {
     for (const [other, { sinceMs }] of this.#requested) if (nowMs - sinceMs >= responseMs) this.#requested.delete(other);
     const known = this.#requested.get(peer);
     if (known) return known.holds;
-    const asking: { holds: Promise<boolean>; sinceMs: number; answer?: boolean } = { holds: this.#request(peer), sinceMs: nowMs };
-    this.#requested.set(peer, asking);
-    asking.answer = await asking.holds;
-    return asking.answer;
+    const entry: { holds: Promise<boolean>; sinceMs: number; result?: boolean } = { holds: this.#request(peer), sinceMs: nowMs };
+    this.#requested.set(peer, entry);
+    entry.result = await entry.holds;
+    return entry.result;
   }
 
   async #request(about: string): Promise<boolean> {

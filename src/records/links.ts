@@ -61,7 +61,7 @@ export function servingApi<M extends Placed>(members: readonly M[]): M[] {
 }
 
 /** The workers of a large cluster on whose behalf a member responds. Each is assigned to one control-plane node that is `alive`. */
-export function answeredFor(self: string, members: readonly Placed[], alive: (id: string) => boolean): string[] {
+export function representedBy(self: string, members: readonly Placed[], alive: (id: string) => boolean): string[] {
   if (members.length <= meshMax) return [];
   const holders = members
     .filter((member) => holdsState(member) && (member.id === self || alive(member.id)))

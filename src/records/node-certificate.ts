@@ -23,10 +23,10 @@ export async function createCertificateRequest(
   nodeName: string,
   addresses: string[],
   { keys }: Pick<PkiHost, 'keys'>,
-): Promise<{ key: string; question: NodeCertificateRequest }> {
+): Promise<{ key: string; body: NodeCertificateRequest }> {
   const { publicKey, privateKey } = keys.ecdsa();
   const request = certificateRequest(subjectName([['CN', nodeName]]), publicKey, privateKey);
-  return { key: keyToPem(privateKey), question: { request, addresses } };
+  return { key: keyToPem(privateKey), body: { request, addresses } };
 }
 
 /**

@@ -20,7 +20,7 @@ export const drainMsMax = 600_000;
 interface NonMember {
   connection: Connection;
   openedMs: number;
-  asks: number;
+  openRequests: number;
   /** Called when no request is left. */
   waiting: (() => void)[];
 }
@@ -82,7 +82,7 @@ export class Connections {
       const nowMs = this.#options.nowMs();
       if (this.#options.isGuest(peer) && !isForRequests)
         this.#guests.set(connection, { connection, openedMs: nowMs, usedMs: nowMs });
-      else this.#nonMembers.set(connection, { connection, openedMs: nowMs, asks: 0, waiting: [] });
+      else this.#nonMembers.set(connection, { connection, openedMs: nowMs, openRequests: 0, waiting: [] });
       return;
     }
     const connections = this.#members.get(peer) ?? new Set();
@@ -156,35 +156,38 @@ export class Connections {
   /** Keeps a non-member's connection open during a request. */
   requestStarted(connection: Connection): void {
     const nonMember = this.#nonMembers.get(connection);
-    if (nonMember) nonMember.asks++;
+    if (nonMember) nonMember.openRequests++;
   }
 
   requestEnded(connection: Connection): void {
     const nonMember = this.#nonMembers.get(connection);
     if (!nonMember) return;
-    nonMember.asks--;
+    nonMember.openRequests--;
     nonMember.openedMs = this.#options.nowMs();
-    if (nonMember.asks === 0) for (const done of nonMember.waiting.splice(0)) done();
+    if (nonMember.openRequests === 0) for (const done of nonMember.waiting.splice(0)) done();
   }
 
   /** A connection that this non-member has opened, and that a request keeps open. */
-  asking(peer: PeerId): Connection | undefined {
-    const hasRequests = ({ connection, asks }: NonMember) =>
-      asks > 0 && connection.status === 'open' && connection.direction === 'inbound' && connection.remotePeer.toString() === peer;
+  requesting(peer: PeerId): Connection | undefined {
+    const hasRequests = ({ connection, openRequests }: NonMember) =>
+      openRequests > 0 &&
+      connection.status === 'open' &&
+      connection.direction === 'inbound' &&
+      connection.remotePeer.toString() === peer;
     return [...this.#nonMembers.values()].findLast(hasRequests)?.connection;
   }
 
   /** Resolves when no request uses this non-member's connection. */
-  async unasked(connection: Connection): Promise<void> {
+  async untilIdle(connection: Connection): Promise<void> {
     const nonMember = this.#nonMembers.get(connection);
-    if (nonMember && nonMember.asks > 0) await new Promise<void>((resolve) => nonMember.waiting.push(resolve));
+    if (nonMember && nonMember.openRequests > 0) await new Promise<void>((resolve) => nonMember.waiting.push(resolve));
   }
 
   /** Call every second. */
   tick(): void {
     const nowMs = this.#options.nowMs();
-    for (const { connection, openedMs, asks } of [...this.#nonMembers.values()]) {
-      if (asks > 0 || nowMs - openedMs <= nonMemberIdleMs) continue;
+    for (const { connection, openedMs, openRequests } of [...this.#nonMembers.values()]) {
+      if (openRequests > 0 || nowMs - openedMs <= nonMemberIdleMs) continue;
       abortConnection(connection, new TransportError('NotMember', 'idle connection from a non-member'));
     }
     for (const guest of [...this.#guests.values()]) {

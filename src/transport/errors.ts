@@ -14,7 +14,7 @@ export type TransportErrorCode =
   /** The bytes do not follow the protocol, or exceed a limit. */
   | 'BadFrame'
   /** A request could not be sent, or got no response. */
-  | 'AskFailed'
+  | 'RequestFailed'
   /** The other side failed to authenticate. */
   | 'BadCertificate'
   /** The other side runs a release that cannot share a cluster with this one. */

@@ -89,12 +89,12 @@ export class FrameWriter {
 
   /**
    * Call every second. Ends the stream after silentTicksMax ticks without a due keepalive. Counts ticks instead of time, so that
-   * a pause of this process counts only once. `asks`: also request a keepalive when nothing else is sent.
+   * a pause of this process counts only once. `requestsKeepalive`: also request a keepalive when nothing else is sent.
    */
-  tick(asks: boolean, allowsLongSilence = false): void {
+  tick(requestsKeepalive: boolean, allowsLongSilence = false): void {
     if (this.#closed) return;
     const silence = allowsLongSilence ? 'long' : 'usual';
-    if (asks && this.#quietTicks >= quietTicksMax[silence]) this.send(new Uint8Array(0));
+    if (requestsKeepalive && this.#quietTicks >= quietTicksMax[silence]) this.send(new Uint8Array(0));
     this.#quietTicks++;
     if (!this.#awaitsKeepalive) return;
     this.#silentTicks++;

@@ -477,7 +477,7 @@ class Libp2pTransport implements Transport {
   async #acceptFrames(purpose: Purpose, stream: Stream, connection: Connection): Promise<void> {
     if (!this.#connections.isMembers(connection)) {
       // The refusal makes the other side close the connection.
-      await this.#connections.unasked(connection);
+      await this.#connections.untilIdle(connection);
       return await refuseFrames(stream);
     }
     const from = connection.remotePeer.toString();

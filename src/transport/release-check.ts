@@ -62,7 +62,7 @@ export class ReleaseCheck {
     try {
       return await retry({ clock: this.#clock, delayMs: newMemberRetryMs, isRetryable, signal }, async () => {
         const connection = await dial();
-        const close = () => abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
+        const close = () => abortConnection(connection, new TransportError('RequestFailed', 'the request has completed'));
         return await this.#isTooOld(connection).finally(close);
       });
     } catch (error) {

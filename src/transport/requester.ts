@@ -24,7 +24,7 @@ export interface RequesterOptions {
 }
 
 /**
- * `peer`: the peer expected at the address. Another may respond there. Rejects with TransportError 'AskFailed', or the signal's
+ * `peer`: the peer expected at the address. Another may respond there. Rejects with TransportError 'RequestFailed', or the signal's
  * reason.
  */
 export async function sendRequest(
@@ -35,7 +35,7 @@ export async function sendRequest(
 ): Promise<TransportResponse> {
   const { connections, linkTo, logger } = options;
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
-  const existing = peer === undefined ? undefined : (linkTo(peer) ?? connections.asking(peer));
+  const existing = peer === undefined ? undefined : (linkTo(peer) ?? connections.requesting(peer));
   const connection = existing ?? (await connect(options, address, peer, bounded));
   if (existing) connections.requestStarted(existing);
   try {
@@ -47,7 +47,7 @@ export async function sendRequest(
 }
 
 const close = (connection: Connection) =>
-  abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
+  abortConnection(connection, new TransportError('RequestFailed', 'the request has completed'));
 
 /** The caller must call `requestEnded` for the result. */
 async function connect(
@@ -78,7 +78,7 @@ async function connect(
         if (leftMs > 0) await delayUnlessAborted(clock, leftMs, AbortSignal.any([over.signal, signal]));
         over.abort();
         const message = `cannot reach ${address}: ${errorMessage(error)}`;
-        reject(signal.aborted ? signal.reason : new TransportError('AskFailed', message, { address }, error));
+        reject(signal.aborted ? signal.reason : new TransportError('RequestFailed', message, { address }, error));
       },
     );
   return await promise;

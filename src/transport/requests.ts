@@ -18,7 +18,7 @@ const requestsMax = 16;
 
 const outcome = { failed: 0, responded: 1 } as const;
 
-/** Asks over an open connection. Rejects with TransportError 'AskFailed', or the signal's reason. */
+/** Asks over an open connection. Rejects with TransportError 'RequestFailed', or the signal's reason. */
 export async function requestOver(
   connection: Connection,
   request: Uint8Array,
@@ -27,14 +27,14 @@ export async function requestOver(
   protocol = requestProtocol,
 ): Promise<Uint8Array> {
   if (request.length > requestBytesMax)
-    throw new TransportError('AskFailed', `a request of ${request.length} bytes is too large`);
+    throw new TransportError('RequestFailed', `a request of ${request.length} bytes is too large`);
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
   const duplex = toDuplex(await connection.newStream(protocol, { signal: bounded }));
   duplex.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'the request was truncated'));
   try {
     duplex.write(encodeFrame(request));
     const reply = await readFrame(duplex, 1 + requestBytesMax, bounded);
-    if (reply[0] !== outcome.responded) throw new TransportError('AskFailed', 'the peer does not support this request');
+    if (reply[0] !== outcome.responded) throw new TransportError('RequestFailed', 'the peer does not support this request');
     return reply.subarray(1);
   } finally {
     duplex.destroy();
@@ -80,7 +80,7 @@ export class Responder {
     try {
       const response = await abortable(this.#handler(from, request), signal);
       if (response.length > requestBytesMax)
-        throw new TransportError('AskFailed', `a response of ${response.length} bytes is too large`);
+        throw new TransportError('RequestFailed', `a response of ${response.length} bytes is too large`);
       return Buffer.concat([Uint8Array.of(outcome.responded), response]);
     } catch (error) {
       this.#logger.warn({ peer: from, error }, 'failed to respond to a request from a peer');

@@ -10,8 +10,8 @@ const [stdin, stdout, stderr, failure, resize] = [0, 1, 2, 3, 4];
 /** The best shell that the image has. */
 const shell = ['sh', '-c', 'if command -v bash >/dev/null 2>&1; then exec bash; else exec sh; fi'];
 
-const asked = new URLSearchParams(location.search);
-const [namespace = '', pod = '', container = ''] = ['namespace', 'pod', 'container'].map((name) => asked.get(name) ?? '');
+const parameters = new URLSearchParams(location.search);
+const [namespace = '', pod = '', container = ''] = ['namespace', 'pod', 'container'].map((name) => parameters.get(name) ?? '');
 document.title = `${pod} · Kontiki`;
 
 const terminal = new Terminal({ cursorBlink: true, screenReaderMode: true, fontSize: 14 });

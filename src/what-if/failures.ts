@@ -11,7 +11,7 @@ const computeMsMax = 60_000;
 
 export class NodeFailures {
   readonly #options: NodesOptions;
-  #latest: { untilMs: number; answer: Promise<NodeFailure[]> } | undefined;
+  #latest: { untilMs: number; prediction: Promise<NodeFailure[]> } | undefined;
 
   constructor(options: NodesOptions) {
     this.#options = options;
@@ -20,10 +20,10 @@ export class NodeFailures {
   /** Worst first; nodes that have already failed are omitted. */
   check(): Promise<NodeFailure[]> {
     const beginMs = this.#options.clock.monotonicMs();
-    if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.answer;
-    const latest = { untilMs: Number.POSITIVE_INFINITY, answer: this.#compute(AbortSignal.timeout(computeMsMax)) };
+    if (this.#latest && this.#latest.untilMs > beginMs) return this.#latest.prediction;
+    const latest = { untilMs: Number.POSITIVE_INFINITY, prediction: this.#compute(AbortSignal.timeout(computeMsMax)) };
     this.#latest = latest;
-    latest.answer.then(
+    latest.prediction.then(
       () => {
         const nowMs = this.#options.clock.monotonicMs();
         latest.untilMs = nowMs + Math.max(freshMs, freshTimes * (nowMs - beginMs));
@@ -32,7 +32,7 @@ export class NodeFailures {
         this.#latest = undefined;
       },
     );
-    return latest.answer;
+    return latest.prediction;
   }
 
   async #compute(signal: AbortSignal): Promise<NodeFailure[]> {

@@ -8,6 +8,6 @@ export type Respond = (name: CallName, request: Record<string, unknown>) => Prom
 export function serveGrpc(socket: string, respond: Respond): Promise<GrpcServer> {
   return serve(socket, (name) => {
     const method = calls[name as CallName];
-    return method && { method, answer: (request) => respond(name as CallName, request) as never };
+    return method && { method, handle: (request) => respond(name as CallName, request) as never };
   });
 }

@@ -19,7 +19,7 @@ export const revocableKeptMs = 300;
 const keptMax = 1_000;
 
 interface Kept {
-  answer: Promise<unknown>;
+  review: Promise<unknown>;
   endMs: number;
 }
 
@@ -64,11 +64,11 @@ export class Reviews {
   #remembered<T>(query: unknown[], request: () => Promise<T | undefined>, ms?: number): Promise<T | undefined> {
     const key = JSON.stringify(query);
     const known = this.#kept.get(key);
-    if (known && known.endMs > this.#clock.monotonicMs()) return known.answer as Promise<T | undefined>;
-    const kept: Kept = { answer: Promise.resolve(), endMs: Number.POSITIVE_INFINITY };
+    if (known && known.endMs > this.#clock.monotonicMs()) return known.review as Promise<T | undefined>;
+    const kept: Kept = { review: Promise.resolve(), endMs: Number.POSITIVE_INFINITY };
     const forget = () => this.#kept.get(key) === kept && this.#kept.delete(key);
     const response = request();
-    kept.answer = response;
+    kept.review = response;
     response.then((value) => {
       kept.endMs = this.#clock.monotonicMs() + (ms ?? (value === undefined ? refusalKeptMs : keptMs));
     }, forget);

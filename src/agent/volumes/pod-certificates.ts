@@ -41,7 +41,7 @@ interface State {
   current: Credentials | undefined;
   /** When to request a renewal (monotonic time). */
   refreshAtMs: number;
-  asked?: { key: string; request: Held<PodCertificateRequest> };
+  pending?: { key: string; request: Held<PodCertificateRequest> };
   /** Why the signer has denied the request, which is final. */
   refusal?: string;
 }
@@ -72,7 +72,7 @@ export class PodCertificates {
     const due = sourcesOf(pod).map(({ id }) => {
       const state = this.#states.get(id);
       if (!state) return 0;
-      if (state.asked) return hasResponse(state) ? 0 : Number.POSITIVE_INFINITY;
+      if (state.pending) return hasResponse(state) ? 0 : Number.POSITIVE_INFINITY;
       return state.refusal ? Number.POSITIVE_INFINITY : wallTimeOf(clock, state.refreshAtMs);
     });
     return Math.min(Number.POSITIVE_INFINITY, ...due);
@@ -106,16 +106,16 @@ export class PodCertificates {
 
   /** Stops requesting certificates. */
   release(): void {
-    for (const { asked } of this.#states.values()) asked?.request.release();
+    for (const { pending } of this.#states.values()) pending?.request.release();
     this.#states.clear();
   }
 
   async #advance(pod: Pod, source: Source, state: State, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     if (hasResponse(state)) this.#take(state, source);
-    if (state.asked || state.refusal || clock.monotonicMs() < state.refreshAtMs) return;
+    if (state.pending || state.refusal || clock.monotonicMs() < state.refreshAtMs) return;
     try {
-      state.asked = await this.#request(pod, source, signal);
+      state.pending = await this.#request(pod, source, signal);
     } catch (error) {
       signal.throwIfAborted();
       state.refreshAtMs = clock.monotonicMs() + retryMs;
@@ -125,7 +125,7 @@ export class PodCertificates {
     }
   }
 
-  async #request(pod: Pod, source: Source, signal: AbortSignal): Promise<NonNullable<State['asked']>> {
+  async #request(pod: Pod, source: Source, signal: AbortSignal): Promise<NonNullable<State['pending']>> {
     const { client, node, objects, onResponse } = this.#options;
     const { name: podName, namespace = '', uid: podUID = '' } = pod.metadata;
     const { name: nodeName, uid: nodeUID = '' } = node().metadata;
@@ -159,10 +159,10 @@ export class PodCertificates {
 
   #take(state: State, { signerName }: Source): void {
     const { clock, logger } = this.#options;
-    const { key, request } = state.asked!;
+    const { key, request } = state.pending!;
     const response = request.get();
     request.release();
-    delete state.asked;
+    delete state.pending;
     const { conditions = [], certificateChain = '', beginRefreshAt } = response?.status ?? {};
     // An unanswered request is deleted after a while, and then created again.
     const { type, reason, message } = conditions[0] ?? {};
@@ -194,9 +194,9 @@ export class PodCertificates {
 }
 
 /** True also when the request is gone. */
-function hasResponse({ asked }: State): boolean {
-  if (!asked?.request.isSynced()) return false;
-  const response = asked.request.get();
+function hasResponse({ pending }: State): boolean {
+  if (!pending?.request.isSynced()) return false;
+  const response = pending.request.get();
   return !response || (response.status?.conditions?.length ?? 0) > 0;
 }
 

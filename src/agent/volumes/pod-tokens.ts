@@ -37,7 +37,7 @@ export interface PodTokensOptions {
 /** The times are monotonic, so that a clock step does not prolong the wait. */
 interface Known {
   token: string | undefined;
-  askedMs: number;
+  requestedMs: number;
   refreshAtMs: number;
 }
 
@@ -86,11 +86,11 @@ export class PodTokens {
         // The issuer's clock was ahead: other nodes reject the token until their clocks catch up.
         const isEarly = isInFuture(goodMs, Number(expirationSeconds) * 1_000);
         const refreshAtMs = nowMs + (isEarly ? earlyRefreshMs : Math.min(goodMs * refreshAfter, refreshMsMax));
-        this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs });
+        this.#tokens.set(keyOf(volume, source.path), { token, requestedMs: nowMs, refreshAtMs });
       } catch (error) {
         signal.throwIfAborted();
         const token = known?.token ?? (await readOptional(join(volumesDir, volume, source.path)));
-        this.#tokens.set(keyOf(volume, source.path), { token, askedMs: nowMs, refreshAtMs: nowMs + retryMs });
+        this.#tokens.set(keyOf(volume, source.path), { token, requestedMs: nowMs, refreshAtMs: nowMs + retryMs });
         if (token === undefined) throw new StorageError('Volume', `failed to fetch token: ${errorMessage(error)}`, {}, error);
         this.#options.logger.warn(
           { code: 'TokenRenewalFailed', error, volume },
@@ -102,7 +102,7 @@ export class PodTokens {
 
   /** The issuing node may not have had the new key yet, so the token is requested again. */
   #refreshAtMs(known: Known): number {
-    return this.#isOfOtherKey(known) ? Math.min(known.refreshAtMs, known.askedMs + retryMs) : known.refreshAtMs;
+    return this.#isOfOtherKey(known) ? Math.min(known.refreshAtMs, known.requestedMs + retryMs) : known.refreshAtMs;
   }
 
   #isOfOtherKey({ token }: Known): boolean {

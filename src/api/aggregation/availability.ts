@@ -58,14 +58,14 @@ interface ProbeDeps extends ExtensionServerDeps {
 }
 
 /** Requests discovery from each endpoint; one response is enough. Rejects only with the signal's reason. */
-export async function availabilityOf(service: RemoteService, asking: ProbeDeps): Promise<Availability> {
-  const problem = serviceProblem(service, asking.store);
+export async function availabilityOf(service: RemoteService, deps: ProbeDeps): Promise<Availability> {
+  const problem = serviceProblem(service, deps.store);
   if (problem) return problem;
-  const server = extensionServer(service, asking);
-  const endpoints = destinationsOfService(asking.store, service.spec.service).slice(0, probedMax);
+  const server = extensionServer(service, deps);
+  const endpoints = destinationsOfService(deps.store, service.spec.service).slice(0, probedMax);
   const responses = endpoints.map((endpoint) => {
     const key = `${server.key}@${JSON.stringify(endpoint)}`;
-    return responseOf(service, { ...server, key, destination: () => endpoint }, asking);
+    return responseOf(service, { ...server, key, destination: () => endpoint }, deps);
   });
   const found = await Promise.all(responses);
   return found.find(({ status }) => status === 'True') ?? (found[0] as Availability);

@@ -38,7 +38,7 @@ interface Discovered {
 
 interface Known {
   uid: string;
-  askedMs: number;
+  requestedMs: number;
   fresh: boolean;
   resources: Discovered[];
   /** The path of the OpenAPI v3 document, if the server has one. */
@@ -101,7 +101,7 @@ export class RemoteDiscovery {
     for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
     const due = remotes.filter(({ metadata: { name, uid } }) => {
       const known = this.#known.get(name);
-      return !known || known.uid !== uid || !known.fresh || clock.monotonicMs() - known.askedMs >= cacheTtlMs;
+      return !known || known.uid !== uid || !known.fresh || clock.monotonicMs() - known.requestedMs >= cacheTtlMs;
     });
     await Promise.all(due.filter(isAvailable).map((service) => this.#learn(service)));
   }
@@ -121,11 +121,11 @@ export class RemoteDiscovery {
         (error: unknown) => (error instanceof RangeError ? undefined : before?.openApi),
       );
       const resources = aggregatedForm(listed, { group, version });
-      this.#known.set(name, { uid, askedMs: clock.monotonicMs(), fresh: true, resources, openApi });
+      this.#known.set(name, { uid, requestedMs: clock.monotonicMs(), fresh: true, resources, openApi });
     } catch (error) {
       logger.debug({ error, apiService: name }, 'discovery failed for an extension API server');
       const { resources = [], openApi } = before ?? {};
-      this.#known.set(name, { uid, askedMs: clock.monotonicMs(), fresh: false, resources, openApi });
+      this.#known.set(name, { uid, requestedMs: clock.monotonicMs(), fresh: false, resources, openApi });
     }
   }
 

@@ -6,8 +6,8 @@ import { isQuantity, quantityValue } from '../../machinery/values/quantity.ts';
 import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
 import {
   backedUpMs,
-  backupAnswerOf,
   backupProgress,
+  backupResponseOf,
   backupRetry,
   backupTargetOf,
   backupWanted,
@@ -91,6 +91,6 @@ function backupOf(volume: PersistentVolume): VolumeBackupReport {
     isDamaged: Boolean(damagedBackupsOf(volume)?.length),
     progress: annotations[backupProgress],
     retry: annotations[backupRetry],
-    answer: backupAnswerOf(volume),
+    answer: backupResponseOf(volume),
   };
 }

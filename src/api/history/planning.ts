@@ -60,20 +60,20 @@ export function firstReadable({ authorizer, store }: HistoryContext, user: User,
 /** The history's state at that moment. The trash stands in for it if only that still has the PVC. */
 async function sourcesAt(
   context: HistoryContext,
-  { user, asked, moment }: { user: User; asked: NamedObject; moment: Moment },
+  { user, requested, moment }: { user: User; requested: NamedObject; moment: Moment },
   signal: AbortSignal,
 ): Promise<{ sources: RestoreSources; moment: Moment }> {
   const { source, store: present, readTrash } = context;
   const { revision } = moment;
   const fromTrash = async (since: 'boundRevision' | 'deletedRevision') => {
-    const all = await trashedClaims({ present, readTrash }, asked, firstReadable(context, user, asked));
+    const all = await trashedClaims({ present, readTrash }, requested, firstReadable(context, user, requested));
     const trashed = all.find(({ summary }) => summary[since] <= revision && revision <= summary.deletedRevision);
-    return trashed && { sources: sourcesFromTrash(present, asked, trashed), moment: deletionMoment(trashed) };
+    return trashed && { sources: sourcesFromTrash(present, requested, trashed), moment: deletionMoment(trashed) };
   };
 
   try {
     const states = { earlier: await source.stateAt(revision), present };
-    const existed = states.earlier.get(keyOf(asked.resolved.kind, asked.namespace, asked.name)) !== undefined;
+    const existed = states.earlier.get(keyOf(requested.resolved.kind, requested.namespace, requested.name)) !== undefined;
     const findData: RestoreSources['findData'] = (claims) => findFormerData(claims, { ...context, ...states }, signal);
     // The history may begin between the deletions of a PVC and of its volume.
     const trashed = existed ? undefined : await fromTrash('deletedRevision');
@@ -94,22 +94,22 @@ export async function planning(
 ): Promise<() => Promise<Restoration>> {
   const { table, store, reads } = context;
   try {
-    const asked = objectIn(query, user, context);
+    const requested = objectIn(query, user, context);
     const moment = await momentIn(query, context);
     await store.barrier(signal);
-    const { sources, moment: then } = await sourcesAt(context, { user, asked, moment }, signal);
-    const within = isNamespaceKind(asked.resolved.kind) ? asked.name : (asked.namespace ?? '');
+    const { sources, moment: then } = await sourcesAt(context, { user, requested, moment }, signal);
+    const within = isNamespaceKind(requested.resolved.kind) ? requested.name : (requested.namespace ?? '');
     const except = query.getAll('except').map((one) => namedObject(table, one, within));
     const planOptions = { except, newPorts: query.get('newPorts') === 'true' };
     return async () => {
       await store.barrier(signal);
       const rights = withFormerNamespaces(reads, sources);
-      authorizeRead(rights, user, asked);
+      authorizeRead(rights, user, requested);
       const mayRead = ({ group, plural: resource }: { group: string; plural: string }, namespace: string | undefined) =>
         rights.decide({ user, verb: 'get', group, resource, namespace }).allowed;
-      const plan = await planRestore(table, sources, asked, mayRead, planOptions);
+      const plan = await planRestore(table, sources, requested, mayRead, planOptions);
       const digest = createHash('sha256').update(JSON.stringify(plan.steps.map(shownOf)));
-      return { ...plan, ...shown(then), namespace: asked.namespace, plan: digest.digest('base64url') };
+      return { ...plan, ...shown(then), namespace: requested.namespace, plan: digest.digest('base64url') };
     };
   } catch (error) {
     throw statusOf(error);

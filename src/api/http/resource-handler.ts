@@ -348,12 +348,12 @@ export class ResourceHandler {
     await this.#sendObject(request, target, outcome.code, outcome);
   }
 
-  #sendObject(request: ResourceRequest, { resolved }: Target, code: number, answer: ObjectResponse): Promise<void> {
-    return sendObject(request.exchange, { form: formOf(request), resolved, code, answer, nowMs: this.#now() });
+  #sendObject(request: ResourceRequest, { resolved }: Target, code: number, result: ObjectResponse): Promise<void> {
+    return sendObject(request.exchange, { form: formOf(request), resolved, code, result, nowMs: this.#now() });
   }
 
-  #sendList(exchange: Exchange, { resolved, lane }: Target, form: Form, answer: ListResponse): Promise<void> {
-    return sendList(exchange, { form, resolved, answer, nowMs: this.#now(), turns: this.#slicer, lane });
+  #sendList(exchange: Exchange, { resolved, lane }: Target, form: Form, result: ListResponse): Promise<void> {
+    return sendList(exchange, { form, resolved, result, nowMs: this.#now(), turns: this.#slicer, lane });
   }
 
   #now(): number {

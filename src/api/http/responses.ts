@@ -38,23 +38,23 @@ export type ObjectResponse = Pick<Outcome, 'object' | 'stored'>;
 
 export async function sendObject(
   exchange: Exchange,
-  options: { form: Form; resolved: ResolvedKind; code: number; answer: ObjectResponse; nowMs: number },
+  options: { form: Form; resolved: ResolvedKind; code: number; result: ObjectResponse; nowMs: number },
 ): Promise<void> {
-  const { form, resolved, code, answer, nowMs } = options;
-  const { stored } = answer;
+  const { form, resolved, code, result, nowMs } = options;
+  const { stored } = result;
   const send = async (value: unknown) => exchange.send(code, form.contentType, await encode(value, form));
-  if (form.view.type === 'plain' || answer.object.kind === 'Status') {
+  if (form.view.type === 'plain' || result.object.kind === 'Status') {
     const isCopy = stored && copiesStored(resolved, form.reader);
     const json = isCopy
       ? storedJson(resolved, form.reader, stored.record ?? stored, stored.revision)
-      : Buffer.concat([objectJson(resolved, form.reader, answer.object), newline]);
+      : Buffer.concat([objectJson(resolved, form.reader, result.object), newline]);
     const isReady = form.encoding === 'json' && !form.pretty;
     if (isReady) return exchange.send(code, form.contentType, json);
 
     // Kubernetes sorts the keys of YAML, so equal objects have equal texts. The dashboard's diffs rely on that.
     return send(form.encoding === 'yaml' ? sortedJson(parsed(json)) : parsed(json));
   }
-  const { object } = answer;
+  const { object } = result;
   const one = object as KubeObject;
   if (form.view.type === 'partial') return send(partialObject(one));
   if (form.view.type === 'network') return send(networkPart(one, form.view.namesOnly));
@@ -70,7 +70,7 @@ export async function sendObject(
 interface ListSending {
   form: Form;
   resolved: ResolvedKind;
-  answer: ListResponse;
+  result: ListResponse;
   nowMs: number;
   turns: TimeSlicer;
   lane?: string | undefined;
@@ -108,8 +108,8 @@ async function* withYields(
 }
 
 /** The list without its items. */
-function listHead({ form: { view }, resolved, answer }: ListSending) {
-  const { revision, continue: next, remainingItemCount } = answer;
+function listHead({ form: { view }, resolved, result }: ListSending) {
+  const { revision, continue: next, remainingItemCount } = result;
   const metadata = { resourceVersion: String(revision), ...(next ? { continue: next } : {}), remainingItemCount };
   if (view.type === 'table') {
     return { kind: 'Table', apiVersion: 'meta.k8s.io/v1', metadata, columnDefinitions: columnDefinitions(resolved.kind) };
@@ -120,10 +120,10 @@ function listHead({ form: { view }, resolved, answer }: ListSending) {
 
 /** Protobuf begins with the length of the whole, so all items are encoded first. Those that are not kept are encoded again. */
 async function protobufChunks(options: ListSending): Promise<Iterator<Buffer>> {
-  const { answer, turns, lane } = options;
+  const { result, turns, lane } = options;
   const kept: Buffer[] = [];
   let itemBytes = 0;
-  for (const entry of answer.entries) {
+  for (const entry of result.entries) {
     if (turns.over()) await turns.next(lane);
     const item = protobufItem(options, entry);
     itemBytes += item.length;
@@ -135,7 +135,7 @@ async function protobufChunks(options: ListSending): Promise<Iterator<Buffer>> {
     const bytes = new ByteBuilder();
     bytes.copy(head, 0, head.length);
     const encoded = consumed(kept);
-    for (const entry of consumed(answer.entries)) {
+    for (const entry of consumed(result.entries)) {
       const item = encoded.next().value ?? protobufItem(options, entry);
       bytes.copy(item, 0, item.length);
       if (bytes.length >= chunkBytes) yield bytes.take();
@@ -152,10 +152,10 @@ function protobufItem({ form, resolved }: ListSending, { object }: Entry): Buffe
 }
 
 function textChunks(options: ListSending): Iterator<Buffer | Promise<Buffer>> {
-  const { form, resolved, answer } = options;
+  const { form, resolved, result } = options;
   const isTable = form.view.type === 'table';
   const { rowOrder } = resolved.kind;
-  const entries = isTable && rowOrder ? answer.entries.toSorted((a, b) => rowOrder(a.object, b.object)) : answer.entries;
+  const entries = isTable && rowOrder ? result.entries.toSorted((a, b) => rowOrder(a.object, b.object)) : result.entries;
 
   const chunksOf = form.encoding === 'yaml' || form.pretty ? indentedChunks : compactChunks;
   return chunksOf(options, isTable ? 'rows' : 'items', entries);

@@ -26,7 +26,7 @@ import { holdUpgrade } from './held-connections.ts';
 import { countRequest } from './metrics/metrics.ts';
 import type { ResourceHandler } from './resource-handler.ts';
 import { leadsToPod } from './routes.ts';
-import { askedBy, openWatchSocket } from './watch-socket.ts';
+import { negotiatedRequest, openWatchSocket } from './watch-socket.ts';
 
 const streamKinds: PodStreamRequest['kind'][] = ['exec', 'attach', 'portforward'];
 
@@ -67,22 +67,22 @@ export async function handleUpgrade(
   let route: AuthorizedRoute | undefined;
   try {
     const user = await handler.identify(line, request, authenticate, signal, audit);
-    const asked = await handler.authorize(line, user, signal, audit);
-    route = asked;
-    if (asked && leadsToPod(asked.route)) holdUpgrade(request);
-    const forwarding = await forwardingOf(options, request, { line, user, signal, asked, notes: audit?.notes });
+    const authorized = await handler.authorize(line, user, signal, audit);
+    route = authorized;
+    if (authorized && leadsToPod(authorized.route)) holdUpgrade(request);
+    const forwarding = await forwardingOf(options, request, { line, user, signal, authorized, notes: audit?.notes });
     if (forwarding) {
       took();
       return await forwardUpgrade(options.upstreams, upgrade, forwarding, signal);
     }
-    if (asked?.verb === 'watch' && isWebSocketRequest(request)) {
-      const watch = await options.resources.watchFor(askedBy(line, request), { ...asked, user, signal });
+    if (authorized?.verb === 'watch' && isWebSocketRequest(request)) {
+      const watch = await options.resources.watchFor(negotiatedRequest(line, request), { ...authorized, user, signal });
       const output = await openWatchSocket(upgrade);
       took();
-      return await counted(asked, () => watch(output));
+      return await counted(authorized, () => watch(output));
     }
-    if (asked?.route.subresource === 'log' && asked.verb === 'get' && isWebSocketRequest(request)) {
-      const log = await openPodLog(await podOf(options, { user, signal, asked, notes: audit?.notes }), line.query, {
+    if (authorized?.route.subresource === 'log' && authorized.verb === 'get' && isWebSocketRequest(request)) {
+      const log = await openPodLog(await podOf(options, { user, signal, authorized, notes: audit?.notes }), line.query, {
         agents,
         signal,
       });
@@ -91,9 +91,9 @@ export async function handleUpgrade(
         throw error;
       });
       took();
-      return await counted(asked, run);
+      return await counted(authorized, run);
     }
-    const target = await streamTarget(options, line, { user, signal, asked, notes: audit?.notes });
+    const target = await streamTarget(options, line, { user, signal, authorized, notes: audit?.notes });
     stream = { ...target, userName: user.name, request, socket, head, query: line.query };
     took();
   } catch (error) {
@@ -123,7 +123,7 @@ async function counted(requested: AuthorizedRoute | undefined, run: () => Promis
 interface Identified {
   user: User;
   signal: AbortSignal;
-  asked: AuthorizedRoute | undefined;
+  authorized: AuthorizedRoute | undefined;
   notes: RequestNotes | undefined;
 }
 
@@ -131,10 +131,10 @@ interface Identified {
 async function forwardingOf(
   { registry, aggregator }: UpgradeOptions,
   request: IncomingMessage,
-  { line, user, signal, asked, notes }: Identified & { line: RequestLine },
+  { line, user, signal, authorized, notes }: Identified & { line: RequestLine },
 ): Promise<Forwarding | undefined> {
-  const { resolved, subresource, name, namespace } = asked?.route ?? {};
-  if (asked && !resolved) return aggregator.forwarding(line.path, searchOf(request), user);
+  const { resolved, subresource, name, namespace } = authorized?.route ?? {};
+  if (authorized && !resolved) return aggregator.forwarding(line.path, searchOf(request), user);
   if (!resolved || subresource !== 'proxy' || name === undefined || !resolved.kind.subresources?.includes('proxy')) {
     return undefined;
   }
@@ -148,8 +148,8 @@ async function forwardingOf(
 }
 
 /** The pod whose log is requested. */
-async function podOf({ registry }: UpgradeOptions, { user, signal, asked, notes }: Identified): Promise<Pod> {
-  const { resolved, name, namespace } = asked?.route ?? {};
+async function podOf({ registry }: UpgradeOptions, { user, signal, authorized, notes }: Identified): Promise<Pod> {
+  const { resolved, name, namespace } = authorized?.route ?? {};
   if (!resolved?.kind.subresources?.includes('log') || name === undefined || namespace === undefined) throw unknownResource();
   return (await registry.get({ resolved, namespace, name, user, signal, notes })).object as Pod;
 }
@@ -157,9 +157,9 @@ async function podOf({ registry }: UpgradeOptions, { user, signal, asked, notes 
 async function streamTarget(
   { registry }: UpgradeOptions,
   line: RequestLine,
-  { user, signal, asked, notes }: Identified,
+  { user, signal, authorized, notes }: Identified,
 ): Promise<{ kind: PodStreamRequest['kind']; pod: Pod }> {
-  const { resolved, subresource, name, namespace } = asked?.route ?? {};
+  const { resolved, subresource, name, namespace } = authorized?.route ?? {};
   const kind = streamKinds.find((candidate) => candidate === subresource);
   if (!resolved || !kind || !resolved.kind.subresources?.includes(kind) || name === undefined || namespace === undefined) {
     throw unknownResource();

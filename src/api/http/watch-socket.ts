@@ -14,7 +14,7 @@ import type { NegotiatedRequest } from './negotiation.ts';
 import type { WatchOutput } from './watch-stream.ts';
 
 /** The upgrade request's query and headers, for the watch's options. */
-export function askedBy({ query }: RequestLine, { headers }: IncomingMessage): NegotiatedRequest {
+export function negotiatedRequest({ query }: RequestLine, { headers }: IncomingMessage): NegotiatedRequest {
   return {
     query,
     header: (name) => {

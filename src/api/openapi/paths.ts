@@ -73,17 +73,17 @@ interface OperationRules {
   parameters?: JsonObject[];
   requestBody?: JsonObject;
   /** The schema of a successful response. */
-  answer: JsonObject;
+  response: JsonObject;
   gvk: GroupVersionKind;
 }
 
-function operation({ action, id, parameters, requestBody, answer, gvk }: OperationRules): JsonObject {
-  const created = action === 'post' ? { '201': { description: 'Created', content: content(answer) } } : {};
+function operation({ action, id, parameters, requestBody, response, gvk }: OperationRules): JsonObject {
+  const created = action === 'post' ? { '201': { description: 'Created', content: content(response) } } : {};
   return {
     operationId: id,
     ...(parameters ? { parameters } : {}),
     ...(requestBody ? { requestBody } : {}),
-    responses: { '200': { description: 'OK', content: content(answer) }, ...created, '401': { description: 'Unauthorized' } },
+    responses: { '200': { description: 'OK', content: content(response) }, ...created, '401': { description: 'Unauthorized' } },
     'x-kubernetes-action': action,
     'x-kubernetes-group-version-kind': gvk,
   };
@@ -103,36 +103,43 @@ function collection(context: Context, scope: string): JsonObject {
   const name = `${prefix}${scope}${kind.kind}`;
   const item: JsonObject = {};
   if (verbs.has('list')) {
-    const answer = components.use(`${version.schema}List`);
-    item.get = operation({ action: 'list', id: `list${name}`, parameters: listParameters, answer, gvk });
+    const response = components.use(`${version.schema}List`);
+    item.get = operation({ action: 'list', id: `list${name}`, parameters: listParameters, response, gvk });
   }
   if (verbs.has('create')) {
-    const answer = components.use(version.schema);
-    const requestBody = { content: content(answer), required: true };
-    item.post = operation({ action: 'post', id: `create${name}`, parameters: writeParameters, requestBody, answer, gvk });
+    const response = components.use(version.schema);
+    const requestBody = { content: content(response), required: true };
+    item.post = operation({ action: 'post', id: `create${name}`, parameters: writeParameters, requestBody, response, gvk });
   }
   if (verbs.has('deletecollection')) {
     const requestBody = { content: content(components.use('meta.v1.DeleteOptions')) };
-    const answer = components.use('meta.v1.Status');
+    const response = components.use('meta.v1.Status');
     const parameters = [...listParameters, ...deleteParameters];
-    item.delete = operation({ action: 'deletecollection', id: `deleteCollection${name}`, parameters, requestBody, answer, gvk });
+    item.delete = operation({
+      action: 'deletecollection',
+      id: `deleteCollection${name}`,
+      parameters,
+      requestBody,
+      response,
+      gvk,
+    });
   }
   return item;
 }
 
 /** Operations that read or change an object or its subresource (`status`, `scale`). */
-function changes(context: Context, id: string, answer: JsonObject, gvk: GroupVersionKind): JsonObject {
+function changes(context: Context, id: string, response: JsonObject, gvk: GroupVersionKind): JsonObject {
   const verbs = new Set(verbsOf(context.kind));
   const item: JsonObject = {};
-  if (verbs.has('get')) item.get = operation({ action: 'get', id: `read${id}`, answer, gvk });
+  if (verbs.has('get')) item.get = operation({ action: 'get', id: `read${id}`, response, gvk });
   const parameters = writeParameters;
   if (verbs.has('update')) {
-    const requestBody = { content: content(answer), required: true };
-    item.put = operation({ action: 'put', id: `replace${id}`, parameters, requestBody, answer, gvk });
+    const requestBody = { content: content(response), required: true };
+    item.put = operation({ action: 'put', id: `replace${id}`, parameters, requestBody, response, gvk });
   }
   if (verbs.has('patch')) {
     const requestBody = patchBody(context);
-    item.patch = operation({ action: 'patch', id: `patch${id}`, parameters: patchParameters, requestBody, answer, gvk });
+    item.patch = operation({ action: 'patch', id: `patch${id}`, parameters: patchParameters, requestBody, response, gvk });
   }
   return item;
 }
@@ -143,34 +150,34 @@ function single(context: Context, scope: string): JsonObject {
   const item = changes(context, id, components.use(version.schema), gvk);
   if (verbsOf(kind).includes('delete')) {
     const requestBody = { content: content(components.use('meta.v1.DeleteOptions')) };
-    const answer = components.use('meta.v1.Status');
-    item.delete = operation({ action: 'delete', id: `delete${id}`, parameters: deleteParameters, requestBody, answer, gvk });
+    const response = components.use('meta.v1.Status');
+    item.delete = operation({ action: 'delete', id: `delete${id}`, parameters: deleteParameters, requestBody, response, gvk });
   }
   return item;
 }
 
 function creation({ components }: Context, id: string, { schema, gvk }: NonNullable<Subresource['body']>): JsonObject {
-  const answer = components.use(schema);
-  const requestBody = { content: content(answer), required: true };
-  return { post: operation({ action: 'post', id: `create${id}`, parameters: writeParameters, requestBody, answer, gvk }) };
+  const response = components.use(schema);
+  const requestBody = { content: content(response), required: true };
+  return { post: operation({ action: 'post', id: `create${id}`, parameters: writeParameters, requestBody, response, gvk }) };
 }
 
 function subresource(context: Context, scope: string, name: string, { body, verbs, connects }: Subresource): JsonObject {
   const { components, gvk, prefix, kind, version } = context;
   const id = `${prefix}${scope}${kind.kind}${name[0]!.toUpperCase()}${name.slice(1)}`;
   const text = { type: 'string' };
-  if (name === 'log') return { get: operation({ action: 'get', id: `read${id}`, answer: text, gvk }) };
+  if (name === 'log') return { get: operation({ action: 'get', id: `read${id}`, response: text, gvk }) };
   if (connects) {
     return {
-      get: operation({ action: 'connect', id: `connectGet${id}`, answer: text, gvk }),
-      post: operation({ action: 'connect', id: `connectPost${id}`, answer: text, gvk }),
+      get: operation({ action: 'connect', id: `connectGet${id}`, response: text, gvk }),
+      post: operation({ action: 'connect', id: `connectPost${id}`, response: text, gvk }),
     };
   }
   if (body && !verbs.includes('get')) return creation(context, id, body);
-  const answer = components.use(body?.schema ?? version.schema);
-  if (verbs.includes('get')) return changes(context, id, answer, body?.gvk ?? gvk);
-  const requestBody = { content: content(answer), required: true };
-  return { put: operation({ action: 'put', id: `replace${id}`, parameters: writeParameters, requestBody, answer, gvk }) };
+  const response = components.use(body?.schema ?? version.schema);
+  if (verbs.includes('get')) return changes(context, id, response, body?.gvk ?? gvk);
+  const requestBody = { content: content(response), required: true };
+  return { put: operation({ action: 'put', id: `replace${id}`, parameters: writeParameters, requestBody, response, gvk }) };
 }
 
 /** `/apis/apps/v1/namespaces/{namespace}/deployments` and everything below it. */

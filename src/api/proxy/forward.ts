@@ -121,15 +121,15 @@ async function responseTo(
     });
     if (bodied) request.pipe(outgoing);
     else outgoing.end();
-    return { outgoing, answered: abortable(responded, signal) };
+    return { outgoing, received: abortable(responded, signal) };
   };
   const first = send();
   try {
-    return await first.answered;
+    return await first.received;
   } catch (error) {
     // The agent reports a pod's closed port with a Status of its own.
     if (signal.aborted || (error instanceof StatusError && error.code === 503)) throw error;
-    if (!bodied && first.outgoing.reusedSocket && errorCode(error) === 'ECONNRESET') return send().answered;
+    if (!bodied && first.outgoing.reusedSocket && errorCode(error) === 'ECONNRESET') return send().received;
     throw serviceUnavailable(`error trying to reach service: ${failureText(error, server)}`);
   }
 }

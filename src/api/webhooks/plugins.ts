@@ -34,11 +34,11 @@ export function validatingWebhooks({ index, caller }: Parts): AdmissionPlugin {
     /** All in parallel. If several refuse, the caller gets the error of the first in order. */
     async validate(request, context) {
       const requests = await Promise.all(
-        index.hooks.map(async (hook) => ({ hook, question: await caller.requestFor(hook, request, context) })),
+        index.hooks.map(async (hook) => ({ hook, review: await caller.requestFor(hook, request, context) })),
       );
       const pending = requests
-        .flatMap(({ hook, question }) => (question ? [{ hook, question }] : []))
-        .map(({ hook, question }, position) => caller.request(hook, question, { round: 0, index: position }));
+        .flatMap(({ hook, review }) => (review ? [{ hook, review }] : []))
+        .map(({ hook, review }, position) => caller.request(hook, review, { round: 0, index: position }));
       const refused = (await Promise.allSettled(pending)).find((result) => result.status === 'rejected');
       if (refused) throw refused.reason;
     },

@@ -91,15 +91,15 @@ export class CelResourceCheck extends Check {
 
 class Decision extends CelOpaque {
   readonly typeName = 'kubernetes.authorization.Decision';
-  readonly answer: CelAuthorizerDecision;
+  readonly result: CelAuthorizerDecision;
 
   constructor(response: CelAuthorizerDecision) {
     super();
-    this.answer = response;
+    this.result = response;
   }
 
   get form(): string {
-    return JSON.stringify(this.answer);
+    return JSON.stringify(this.result);
   }
 }
 
@@ -154,9 +154,9 @@ export const authorization: readonly Overload[] = [
   overload(
     'decision_allowed',
     'Decision.allowed(): bool',
-    ({ answer }: Decision) => answer.allowed && answer.error === undefined,
+    ({ result }: Decision) => result.allowed && result.error === undefined,
   ),
-  overload('decision_reason', 'Decision.reason(): string', ({ answer }: Decision) => answer.reason),
-  overload('decision_errored', 'Decision.errored(): bool', ({ answer }: Decision) => answer.error !== undefined),
-  overload('decision_error', 'Decision.error(): string', ({ answer }: Decision) => answer.error ?? ''),
+  overload('decision_reason', 'Decision.reason(): string', ({ result }: Decision) => result.reason),
+  overload('decision_errored', 'Decision.errored(): bool', ({ result }: Decision) => result.error !== undefined),
+  overload('decision_error', 'Decision.error(): string', ({ result }: Decision) => result.error ?? ''),
 ];

@@ -73,9 +73,9 @@ export const isInside = () => Object.values(networkInterfaces()).some((all) => a
 export function explainAddresses(program: Command): void {
   let shown = '';
   let state: LabState | undefined;
-  let asked: readonly string[] = [];
+  let operands: readonly string[] = [];
   program.hook('preAction', (_, command) => {
-    asked = command.args;
+    operands = command.args;
     const { config, kubeconfig = process.env.KUBECONFIG } = command.opts<{ config?: string; kubeconfig?: string }>();
     if (command.parent?.name() === 'dev' || isInside()) return;
     state = config === undefined ? clusterOf(kubeconfig) : peerWith(config)?.state;
@@ -88,7 +88,7 @@ export function explainAddresses(program: Command): void {
     };
   });
   program.hook('postAction', () => {
-    if (state) stderr.write(addressNote(shown, { asked, dir: state.dir, ports: readPorts(state)?.ports ?? [] }));
+    if (state) stderr.write(addressNote(shown, { operands, dir: state.dir, ports: readPorts(state)?.ports ?? [] }));
   });
 }
 
@@ -98,17 +98,17 @@ const ingressKinds = new Set(['ing', 'ingress', 'ingresses', 'ingressroute', 'wa
 
 interface Reachable {
   /** The command's operands, such as `svc/web`, whose ports are listed. */
-  asked: readonly string[];
+  operands: readonly string[];
   dir: string;
   ports: readonly OpenPort[];
 }
 
 /** '' for output without such addresses, or for machine-readable output. Pure. */
-export function addressNote(shown: string, { asked, dir, ports }: Reachable): string {
+export function addressNote(shown: string, { operands, dir, ports }: Reachable): string {
   const found = shown.match(/\b10\.\d+\.\d+\.\d+\b/g)?.find(isOfCluster);
   if (!found || /^\s*[{[]/.test(shown)) return '';
-  const words = new Set(asked.flatMap((operand) => operand.split(/[/:]/)));
-  const isIngress = asked.some((operand) => ingressKinds.has(operand.split('/')[0] as string));
+  const words = new Set(operands.flatMap((operand) => operand.split(/[/:]/)));
+  const isIngress = operands.some((operand) => ingressKinds.has(operand.split('/')[0] as string));
   const isMeant = ({ service }: OpenPort) => (service ? words.has(service.split('/')[1] as string) : isIngress);
   const here = ports.filter(isMeant).map((one) => `127.0.0.1:${one.localPort} (${one.for})`);
   const option = resolve(labDirDefault) === dir ? '' : ` --dir ${dir}`;

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
 import { whyCodec } from '../../machinery/codecs.ts';
-import { unanswered, withQuorumFirst } from '../../machinery/diagnosis/quorum-responses.ts';
+import { unexplained, withQuorumFirst } from '../../machinery/diagnosis/quorum-responses.ts';
 import type { WhyResponse } from '../../why/index.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { queriesAsUser, queryCluster } from '../client/cluster-query.ts';
@@ -71,7 +71,7 @@ async function request(query: Record<string, string>, options: WhyOptions): Prom
   const loss = local?.noQuorum;
   if (!loss) return queryCluster('why', query, options);
 
-  const onlyQuorum = (reason: string) => withQuorumFirst(unanswered(query.of ?? 'Connection', reason), loss, Date.now());
+  const onlyQuorum = (reason: string) => withQuorumFirst(unexplained(query.of ?? 'Connection', reason), loss, Date.now());
   if (!local.holdsState) return onlyQuorum('this node stores no objects: for more, run this on a control-plane node');
   return queryCluster('why', query, options).catch((error: unknown) => {
     if (!isStarting(error)) throw error;

@@ -3,7 +3,7 @@ import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
-import { backupAnswerOf, backupProgress, backupRetry } from '../../machinery/volumes/backups.ts';
+import { backupProgress, backupResponseOf, backupRetry } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { type VolumeBackupReport, type VolumeReports, volumesPath } from '../../machinery/volumes/volume-report.ts';
 import type { Api } from '../client/api-access.ts';
@@ -44,7 +44,7 @@ export const viewOfVolumes =
     // A failed node cannot remove its progress.
     const node = hasProgress ? await ifFound(client.get(nodes, nodeName)) : undefined;
     const { [backupProgress]: progress, [backupRetry]: retry } = volume.metadata.annotations ?? {};
-    return { progress, retry, answer: backupAnswerOf(volume), node: `node ${nodeName}`, isNodeBusy: !!node && isReady(node) };
+    return { progress, retry, answer: backupResponseOf(volume), node: `node ${nodeName}`, isNodeBusy: !!node && isReady(node) };
   };
 
 /** It cannot see the backups of other namespaces. */

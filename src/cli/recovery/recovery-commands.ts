@@ -191,8 +191,8 @@ const keyToKeep = (where: string) =>
 /** The daemon creates it, like all other backups at that target. */
 async function saveBackup(relay: TargetRelay | undefined, options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
-  const asked = relay ? relay.backUp() : callDaemon(socketOf(options.config), 'POST /backup', undefined, 0);
-  const { name, to, bytes, nodeName, savedMs, encrypted = false, points } = await withProgress('saving a backup', asked);
+  const saving = relay ? relay.backUp() : callDaemon(socketOf(options.config), 'POST /backup', undefined, 0);
+  const { name, to, bytes, nodeName, savedMs, encrypted = false, points } = await withProgress('saving a backup', saving);
   const lacks = points?.lacks ?? [];
   if (isJson) {
     print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted, lacks });

@@ -60,8 +60,9 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
   const opened = await openBackupTarget(named, loadConfig(options.config), options);
   const { to, target } = opened;
 
-  const unasked = warning('cannot ask the cluster which backups it has made');
-  const memory = named === undefined ? await withApi(options, (api) => readMemory(api, target)).catch(unasked) : undefined;
+  const warnWithoutCluster = warning('cannot ask the cluster which backups it has made');
+  const memory =
+    named === undefined ? await withApi(options, (api) => readMemory(api, target)).catch(warnWithoutCluster) : undefined;
   const listed = await listVolumeBackups(target);
   // Users end the alert for a damaged backup by deleting it.
   const deleted = memory?.damaged.filter((path) => !listed.some((backup) => backup.path === path)) ?? [];

@@ -8,7 +8,7 @@ import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resou
 import { ifFound, unless } from '../../machinery/values/status.ts';
 import { readableBytes } from '../../machinery/values/words.ts';
 import { BackupRequest } from '../../machinery/volumes/backup-requests.ts';
-import { type BackupAnswer, backupRequest, wantsBackup } from '../../machinery/volumes/backups.ts';
+import { type BackupResponse, backupRequest, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { claimNamed, notLocal, volumeOf } from '../client/claim-volume.ts';
 import { commandFailed } from '../terminal/errors.ts';
@@ -110,7 +110,7 @@ async function requestAll(api: Api, claims: readonly Claim[], own: string, view:
       await ifFound(requestBackup(api, claim, own));
       request.observe(own);
     }
-    if (state !== 'Answered') return backup;
+    if (state !== 'Done') return backup;
     open.delete(claim);
     return { ...backup, answer: { ...backup.answer, request: own } };
   };
@@ -135,7 +135,7 @@ export async function awaitResponse(
   request: string,
   report: Report,
   clock: Clock = systemClock,
-): Promise<BackupAnswer> {
+): Promise<BackupResponse> {
   let shown: string | undefined;
   let [idleMs, silentMs, waitedMs, intervalMs] = [0, 0, 0, 0];
   const nextIntervalMs = () => {

@@ -1,13 +1,13 @@
 /** Parses points in time: `1h`, `yesterday 14:00`, `2026-03-01 09:30`, or a revision. Pure. */
 import { usageError } from './errors.ts';
 
-export type Asked = { atMs: number } | { revision: number };
+export type RequestedMoment = { atMs: number } | { revision: number };
 
 const unitMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 7 * 86_400_000 };
 const examples = '30m, 2d, "yesterday 14:00", "2026-03-01 09:30" or a revision such as 48213';
 
 /** Times without a zone are local. Throws CliError 'Usage'. */
-export function momentOf(text: string, nowMs: number): Asked {
+export function momentOf(text: string, nowMs: number): RequestedMoment {
   const words = text.trim().toLowerCase().replace(/ ago$/, '');
   if (/^(revision |r)?\d{1,15}$/.test(words)) return { revision: Number(words.replace(/^\D+/, '')) };
   const span = spanOf(words);
@@ -48,11 +48,11 @@ function dateOf(text: string): number {
 
 /** Reads a time for `--since` or a similar option. Throws CliError 'Usage'. */
 export function sinceOf(text: string, nowMs: number, option = '--since'): number {
-  const asked = momentOf(text, nowMs);
-  if ('atMs' in asked) return asked.atMs;
+  const requested = momentOf(text, nowMs);
+  if ('atMs' in requested) return requested.atMs;
   throw usageError(`${option} must be a time, not a revision`);
 }
 
 /** The moment as part of a query. */
-export const queryOf = (asked: Asked): Record<string, string> =>
-  'revision' in asked ? { revision: String(asked.revision) } : { at: String(asked.atMs) };
+export const queryOf = (requested: RequestedMoment): Record<string, string> =>
+  'revision' in requested ? { revision: String(requested.revision) } : { at: String(requested.atMs) };

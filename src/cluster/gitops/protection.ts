@@ -23,7 +23,7 @@ function hasMark({ metadata: { annotations, labels } }: KubeObject, marks: Recor
 }
 
 export const isKept = (object: KubeObject): boolean => hasMark(object, keepMarks);
-export const asksForConfirmation = (object: KubeObject): boolean => hasMark(object, confirmMarks);
+export const needsConfirmation = (object: KubeObject): boolean => hasMark(object, confirmMarks);
 
 export function objectName({ apiVersion = '', kind = '', metadata: { namespace, name } }: KubeObject): ObjectName {
   return { resource: { group: apiVersion.slice(0, Math.max(0, apiVersion.indexOf('/'))), kind }, namespace, name };

@@ -8,7 +8,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import { gatewayClasses, gateways } from '../../routing/gateway/resources.ts';
 import {
-  asksForCertificate,
+  requestsCertificate,
   thumbprintAnnotation,
   usesDns,
   type WantedCertificate,
@@ -39,7 +39,7 @@ export function acmeController(context: ControllerContext): Controller {
   const controller = queueController(context, { name: 'acme', concurrency, reconcile });
   const { queue } = controller;
   classes.onChange(() => queue.add(resyncKey));
-  ingresses.onChange(({ object, previous = object }) => [object, previous].some(asksForCertificate) && queue.add(resyncKey));
+  ingresses.onChange(({ object, previous = object }) => [object, previous].some(requestsCertificate) && queue.add(resyncKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     if (key === resyncKey) return resync(signal);

@@ -113,7 +113,7 @@ async function byResource({ name, target }: ResourceTarget, load: Load, containe
 }
 
 async function byPodMetric({ metric, target }: NonNullable<HpaMetric['pods']>, load: Load): Promise<Proposal> {
-  const samples = await asked(metric, '', load.source.ofPods(metric as Metric));
+  const samples = await namingMetric(metric, '', load.source.ofPods(metric as Metric));
   const { replicas, average } = byAverage(load, samples, quantityMilli(target.averageValue ?? 0), false);
   const status: HpaMeasured = { type: 'Pods', pods: { metric, current: { averageValue: formatMilli(average) } } };
   return { replicas, name: `pods metric ${metric.name}`, status };
@@ -123,20 +123,20 @@ async function byObject({ metric, target, describedObject }: NonNullable<HpaMetr
   const { kind, name } = describedObject;
   const resource = load.resourceOf(describedObject);
   if (!resource) throw new Error(`unable to get metric ${metric.name}: ${kind} is of an unknown kind`);
-  const amount = await asked(metric, ` on ${kind} ${name}`, load.source.ofObject(metric as Metric, resource, name));
+  const amount = await namingMetric(metric, ` on ${kind} ${name}`, load.source.ofObject(metric as Metric, resource, name));
   const { replicas, current } = byAmount(load, amount, target);
   const status: HpaMeasured = { type: 'Object', object: { describedObject, metric, current } };
   return { replicas, name: `${kind} metric ${metric.name}`, status };
 }
 
 async function byExternal({ metric, target }: NonNullable<HpaMetric['external']>, load: Load): Promise<Proposal> {
-  const amount = await asked(metric, '', load.source.external(metric as Metric));
+  const amount = await namingMetric(metric, '', load.source.external(metric as Metric));
   const { replicas, current } = byAmount(load, amount, target);
   const status: HpaMeasured = { type: 'External', external: { metric, current } };
   return { replicas, name: `external metric ${metric.name}(${goSelector(metric.selector as LabelSelector)})`, status };
 }
 
-function asked<T>({ name }: { name: string }, of: string, response: Promise<T>): Promise<T> {
+function namingMetric<T>({ name }: { name: string }, of: string, response: Promise<T>): Promise<T> {
   return response.catch((error: unknown) => {
     throw new Error(`unable to get metric ${name}${of}: ${errorMessage(error)}`);
   });

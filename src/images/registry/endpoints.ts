@@ -145,7 +145,7 @@ export class Endpoints {
   }
 
   /** The endpoint that got the latest request. */
-  get asked(): string | undefined {
+  get currentHost(): string | undefined {
     return this.#requested?.base;
   }
 

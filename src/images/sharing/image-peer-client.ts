@@ -156,7 +156,7 @@ export class ImagePeerClient {
       const responses = await this.#each(nodes, downloadTimeoutMs, offersSignal, async (node, one) => {
         return (await this.request<DownloadOffer>(node, { download: download.id }, one)).head?.state;
       });
-      for (const node of nodes) if (!responses.some(([answering]) => answering === node)) excluded.add(node.id);
+      for (const node of nodes) if (!responses.some(([responder]) => responder === node)) excluded.add(node.id);
 
       const inState = (wanted: DownloadOffer['state']) => responses.flatMap(([node, state]) => (state === wanted ? [node] : []));
       const higher = others.filter(({ id }) => download.leaders.has(id));

@@ -35,8 +35,8 @@ export function closeWhenVanished(socket: Socket, clock: Clock, limitMs = vanish
     const contact = lastContact(socket);
     if (!contact) return;
 
-    const { silentMs, isUnanswered } = contact;
-    if (silentMs < limitMs || !isUnanswered) checkIn(Math.max(limitMs - silentMs, recheckMs));
+    const { silentMs, isUnacknowledged } = contact;
+    if (silentMs < limitMs || !isUnacknowledged) checkIn(Math.max(limitMs - silentMs, recheckMs));
     else socket.destroy(Object.assign(new Error('the client has stopped answering'), { code: 'ETIMEDOUT' }));
   }
 
@@ -46,7 +46,7 @@ export function closeWhenVanished(socket: Socket, clock: Clock, limitMs = vanish
 }
 
 /** Undefined if the socket is closed, or the kernel cannot be asked. Its own timeouts still apply then. */
-function lastContact(socket: Socket): { silentMs: number; isUnanswered: boolean } | undefined {
+function lastContact(socket: Socket): { silentMs: number; isUnacknowledged: boolean } | undefined {
   getsockopt ??= libcFunction<GetSockOpt>('getsockopt', ['int32', 'int32', 'int32', 'pointer', 'pointer']);
   const fd = (socket as { _handle?: { fd: number } })._handle?.fd ?? -1;
   const info = Buffer.alloc(offsets.end);
@@ -55,6 +55,6 @@ function lastContact(socket: Socket): { silentMs: number; isUnanswered: boolean 
 
   return {
     silentMs: Math.min(info.readUInt32LE(offsets.lastDataReceived), info.readUInt32LE(offsets.lastAckReceived)),
-    isUnanswered: info.readUInt8(offsets.retransmits) > 0 || info.readUInt8(offsets.probes) > 0,
+    isUnacknowledged: info.readUInt8(offsets.retransmits) > 0 || info.readUInt8(offsets.probes) > 0,
   };
 }

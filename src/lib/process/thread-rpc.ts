@@ -16,8 +16,8 @@ type Handler = (argument: never) => unknown;
 
 type Message =
   | { call: number; method: string; argument: unknown }
-  | { answer: number; value: unknown }
-  | { answer: number; error: { message: string; code: string | undefined } }
+  | { responseTo: number; value: unknown }
+  | { responseTo: number; error: { message: string; code: string | undefined } }
   | { notice: string; argument: unknown };
 
 export class ThreadRpc {
@@ -113,8 +113,8 @@ export class ThreadRpc {
     } else if ('notice' in message) {
       this.#handlers[message.notice]?.(message.argument as never);
     } else {
-      const waiting = this.#waiting.get(message.answer);
-      this.#waiting.delete(message.answer);
+      const waiting = this.#waiting.get(message.responseTo);
+      this.#waiting.delete(message.responseTo);
       if (!waiting) return;
       if ('error' in message) waiting.reject(new KontikiError(message.error.code ?? 'Failed', message.error.message));
       else waiting.resolve(message.value);
@@ -126,10 +126,10 @@ export class ThreadRpc {
       const handler = this.#handlers[method];
       if (!handler) throw new KontikiError('UnknownMethod', `no handler for ${method}`);
       const value = await handler(argument as never);
-      this.#post({ answer: call, value }, !this.#unhurried.includes(method));
+      this.#post({ responseTo: call, value }, !this.#unhurried.includes(method));
     } catch (error) {
       const { message, code } = { message: errorMessage(error), code: errorCode(error) };
-      this.#post({ answer: call, error: { message, code } });
+      this.#post({ responseTo: call, error: { message, code } });
     }
   }
 }

@@ -47,7 +47,7 @@ export interface WatchdogOptions {
 export class Watchdog {
   readonly #options: WatchdogOptions;
   #timer: Timer | undefined;
-  #asking = false;
+  #isWaiting = false;
   #silentMs = 0;
   #loadingMs = loadingMsMax;
   /** The other side's CPU time at the last round of this silence. */
@@ -65,7 +65,7 @@ export class Watchdog {
 
   start(): void {
     if (this.#stopped) return;
-    if (!this.#asking) void this.#request();
+    if (!this.#isWaiting) void this.#request();
     this.#timer = this.#options.clock.setTimer(roundMs, () => this.#round());
   }
 
@@ -75,8 +75,8 @@ export class Watchdog {
   }
 
   #round(): void {
-    if (this.#asking && this.#loadingMs > 0) this.#loadingMs -= roundMs;
-    else if (this.#asking) {
+    if (this.#isWaiting && this.#loadingMs > 0) this.#loadingMs -= roundMs;
+    else if (this.#isWaiting) {
       const beforeMs = this.#silentMs;
       this.#silentMs += this.#stuckMs();
       if (beforeMs < silenceMsMax && this.#silentMs >= silenceMsMax) this.#options.onSilent();
@@ -95,13 +95,13 @@ export class Watchdog {
   }
 
   async #request(): Promise<void> {
-    this.#asking = true;
+    this.#isWaiting = true;
     try {
       await this.#options.request();
       this.#silentMs = 0;
       this.#loadingMs = 0;
       this.#ranMs = undefined;
-      this.#asking = false;
+      this.#isWaiting = false;
     } catch {
       // After a failed ping the other side counts as unresponsive until a response arrives.
       this.#options.clock.setTimer(roundMs, () => void (this.#stopped || this.#request()));

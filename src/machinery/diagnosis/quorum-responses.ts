@@ -19,6 +19,6 @@ export function withQuorumFirst<T extends { why: readonly string[]; fixes: reado
 }
 
 /** For a request that the local state cannot respond. */
-export function unanswered(about: string, reason: string) {
+export function unexplained(about: string, reason: string) {
   return { about, state: noQuorumState, label: noQuorumState, why: [reason], fixes: [], decisions: [], text: `${reason}\n` };
 }

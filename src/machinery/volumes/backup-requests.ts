@@ -21,9 +21,9 @@ export class BackupRequest {
     this.#isWithdrawn = !isNew;
   }
 
-  /** `answered`: the request that the node has responded to last, read after `observe`. A lost request must be written again. */
-  stateAfter(answered: string | undefined): 'Open' | 'Answered' | 'Lost' {
-    if (answered !== undefined && this.#values.has(answered)) return 'Answered';
+  /** `responded`: the request that the node has responded to last, read after `observe`. A lost request must be written again. */
+  stateAfter(responded: string | undefined): 'Open' | 'Done' | 'Lost' {
+    if (responded !== undefined && this.#values.has(responded)) return 'Done';
     return this.#isWithdrawn ? 'Lost' : 'Open';
   }
 }

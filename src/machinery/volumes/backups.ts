@@ -35,7 +35,7 @@ export const backupRequest = 'kontiki.io/backup-request';
 /** The moment of the latest backup. */
 export const backedUp = 'kontiki.io/backed-up';
 /** The result of the last request, as JSON. */
-export const backupAnswer = 'kontiki.io/backup-answer';
+export const backupResponse = 'kontiki.io/backup-answer';
 /** A percentage, while a backup runs. */
 export const backupProgress = 'kontiki.io/backup-progress';
 /** While a backup runs: the error of the request to the target that it repeats. */
@@ -95,7 +95,7 @@ export interface VolumeBackupTarget {
 export const backupTargetOf = ({ metadata }: PersistentVolume): VolumeBackupTarget | undefined =>
   parseDisposable(metadata.annotations?.[backupTarget], shape.object({ location: shape.string, node: shape.string }));
 
-export interface BackupAnswer {
+export interface BackupResponse {
   request: string;
   name?: string;
   storedBytes?: number;
@@ -140,8 +140,8 @@ export function backedUpMs({ metadata }: PersistentVolume): number | undefined {
 }
 
 /** Undefined also if it was edited by hand: the next response replaces it. */
-export const backupAnswerOf = (volume: PersistentVolume) =>
-  (jsonIn(volume, backupAnswer) ?? undefined) as BackupAnswer | undefined;
+export const backupResponseOf = (volume: PersistentVolume) =>
+  (jsonIn(volume, backupResponse) ?? undefined) as BackupResponse | undefined;
 
 /** The error of the last attempt, unless a backup has followed. */
 export function backupErrorOf(volume: PersistentVolume): string | undefined {
@@ -157,7 +157,7 @@ export function backupErrorOf(volume: PersistentVolume): string | undefined {
 export function openRequestOf(volume: PersistentVolume): string | undefined {
   const request = volume.metadata.annotations?.[backupRequest];
   if (request === undefined || volume.status?.phase !== 'Bound') return undefined;
-  return request === backupAnswerOf(volume)?.request ? undefined : request;
+  return request === backupResponseOf(volume)?.request ? undefined : request;
 }
 
 export const damageText = (names: readonly string[]): string => names.slice(-damagedNamesMax).join();

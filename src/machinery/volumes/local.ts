@@ -51,8 +51,8 @@ export function localVolumeOf(volume: PersistentVolume): { handle: string; node:
   const { spec } = volume;
   if (spec?.csi?.driver !== localDriver) return undefined;
   const { writer, current = [] } = replicaRecordOf(volume) ?? {};
-  const answering = writer ?? current[0];
-  if (answering !== undefined) return { handle: spec.csi.volumeHandle, node: answering };
+  const serving = writer ?? current[0];
+  if (serving !== undefined) return { handle: spec.csi.volumeHandle, node: serving };
   // The source is immutable, so after a move only the node affinity has the volume's location.
   const [term] = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const [source] = term?.matchExpressions?.find(({ key }) => key === hostnameLabel)?.values ?? [];

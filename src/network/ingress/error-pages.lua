@@ -38,14 +38,14 @@ local function reply(txn, request, page, status)
   local headers = page.origin and described(request, page.origin, status) or request.headers
   headers['x-asked-server'] = { page.server }
   local client = core.httpclient()
-  local hasResponse, answer = pcall(client.get, client, { url = 'http://asked' .. path, headers = headers, dst = 'unix@' .. request.socket })
+  local hasResponse, response = pcall(client.get, client, { url = 'http://asked' .. path, headers = headers, dst = 'unix@' .. request.socket })
   -- Without that header it is haproxy's own error: the Service is down, or its page is too large.
-  if not hasResponse or not answer.headers or not answer.headers['x-asked-complete'] then return nil end
+  if not hasResponse or not response.headers or not response.headers['x-asked-complete'] then return nil end
 
-  local sent = forwarded(answer.headers)
+  local sent = forwarded(response.headers)
   -- As in nginx, the page sets the status, and a pod's challenge stays.
-  if page.origin then shown, sent['www-authenticate'] = answer.status, request.challenge end
-  return txn:reply({ status = shown, headers = sent, body = answer.body })
+  if page.origin then shown, sent['www-authenticate'] = response.status, request.challenge end
+  return txn:reply({ status = shown, headers = sent, body = response.body })
 end
 
 -- The reply that replaces an error, or nil. As in Traefik, the last middleware sees the response first.

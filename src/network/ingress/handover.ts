@@ -48,7 +48,7 @@ export class AddressHandover {
 
     announcements.setServed([]);
     await poll({ clock, intervalMs: pollIntervalMs, timeoutMs }, async () => {
-      this.#hasMoved = (await announcer.answeredElsewhere(ips)).size === ips.length;
+      this.#hasMoved = (await announcer.claimedElsewhere(ips)).size === ips.length;
       return this.#hasMoved;
     });
     await delay(clock, settleMs);

@@ -264,10 +264,10 @@ export class Haproxy {
     this.#followed = undefined;
 
     for (const command of commands) {
-      const answer = (await request(command.text)).trim();
-      if (command.done.test(answer)) continue;
+      const output = (await request(command.text)).trim();
+      if (command.done.test(output)) continue;
       this.#options.logger.warn(
-        { code: 'HaproxyRejectedUpdate', command: command.text.split('\n')[0], answer },
+        { code: 'HaproxyRejectedUpdate', command: command.text.split('\n')[0], output },
         'haproxy rejected a runtime API command; reloading its configuration',
       );
       return command;

@@ -377,8 +377,8 @@ export class IngressServer {
     await this.#configMaps.hold(named.configMaps);
 
     const servedClasses = classes.filter((one) => one.spec?.controller === ingressController && this.#serves('ingress', one));
-    const answersChallenges = !this.#options.disabled?.includes('acme');
-    const { routing, routes, addresses } = nodeRouting({ classes, servedClasses, ingresses, referred, view, answersChallenges });
+    const solvesChallenges = !this.#options.disabled?.includes('acme');
+    const { routing, routes, addresses } = nodeRouting({ classes, servedClasses, ingresses, referred, view, solvesChallenges });
     this.#options.setNames?.(routedNames(ingresses, routes));
     this.#policies?.setMiddlewares(traefik.middlewares);
     const ports = await this.#usable(routing.ports);

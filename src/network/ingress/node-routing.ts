@@ -28,7 +28,7 @@ export interface ServedObjects {
   ingresses: readonly Ingress[];
   referred: Required<Referred>;
   view: GatewayView;
-  answersChallenges: boolean;
+  solvesChallenges: boolean;
 }
 
 export interface ScopeAddress extends Pick<ServedAddress, 'ip' | 'listenIp'> {
@@ -57,7 +57,7 @@ export function nodeRouting(objects: ServedObjects): { routing: Routing; routes:
 }
 
 function routingFor(objects: ServedObjects, includes: (owner: AddressOwner) => boolean) {
-  const { classes, referred, view, answersChallenges } = objects;
+  const { classes, referred, view, solvesChallenges } = objects;
   const ingresses = objects.ingresses.filter((one) => includes(ownClassOf(one, classes)!));
   // The order decides ties and cookie names, so all nodes need the same.
   const ingressRoutes = [...Map.groupBy(referred.traefik.routes, ({ apiVersion }) => apiVersion).values()]
@@ -65,13 +65,13 @@ function routingFor(objects: ServedObjects, includes: (owner: AddressOwner) => b
     .filter((one) => includes(ownClassOfRoute(one, classes)!));
   const gateways = view.gateways.filter(includes);
 
-  const asking = answersChallenges ? wantedCertificates(ingresses, classes, gateways, view.classes) : [];
+  const wanted = solvesChallenges ? wantedCertificates(ingresses, classes, gateways, view.classes) : [];
   const ofIngresses = ingresses.length > 0 ? [routingOf(ingresses, view.secret, view.service, referred)] : [];
   const unreadableRoutes = (referred.traefik.unreadableRoutes ?? []).filter((one) => includes(ownClassOfRoute(one, classes)!));
   const ofTraefik = traefikRouting({ ...referred.traefik, routes: ingressRoutes, unreadableRoutes }, view.secret, view.service);
   const { routing, routes } = gatewayRouting({ ...view, gateways });
   const quiet = withQuietStreams(ofTraefik, [...ofIngresses, routing]);
-  return { routing: withAccessEnforced(merged(challengeRouting(asking), ...ofIngresses, quiet, routing)), routes };
+  return { routing: withAccessEnforced(merged(challengeRouting(wanted), ...ofIngresses, quiet, routing)), routes };
 }
 
 /** Traefik has no timeout for responses. Metrics show the names of backends, so only one that `others` also have is renamed. */

@@ -34,13 +34,13 @@ local function apache(convert, password, salt)
 end
 
 -- Nil if passwords.pl gives no verdict.
-local function askCrypt(convert, list, hash, password)
+local function callCrypt(convert, list, hash, password)
   local socket = core.tcp()
   socket:settimeout(cryptTimeoutSeconds)
-  local question = ('%s %s %s\n'):format(list:match('^[^_]*'), hash, convert:hex(password))
-  local answer = socket:connect('unix@' .. cryptSocket) and socket:send(question) and socket:receive('*l')
+  local request = ('%s %s %s\n'):format(list:match('^[^_]*'), hash, convert:hex(password))
+  local response = socket:connect('unix@' .. cryptSocket) and socket:send(request) and socket:receive('*l')
   socket:close()
-  if answer == 'yes' or answer == 'no' then return answer == 'yes' end
+  if response == 'yes' or response == 'no' then return response == 'yes' end
 end
 
 local function isValid(txn, list, authorization)
@@ -50,7 +50,7 @@ local function isValid(txn, list, authorization)
   local salt, expected = hash:match('^%$apr1%$([^$]*)%$(.*)$')
   if salt then return apache(txn.c, password, salt) == expected end
   if hash:match('^{SHA}') then return hash == '{SHA}' .. txn.c:base64(txn.c:sha1(password)) end
-  return askCrypt(txn.c, list, hash, password)
+  return callCrypt(txn.c, list, hash, password)
 end
 
 local function admits(txn, list)

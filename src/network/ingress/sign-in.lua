@@ -77,21 +77,21 @@ local function cookiesIn(signIn, headers)
   return found
 end
 
-local function refusal(txn, signIn, answer)
-  local page = answer.status == 401 and txn:get_var('txn.sign_in_page')
-  if page then return { status = 302, headers = { location = { page }, ['set-cookie'] = cookiesIn(signIn, answer.headers) } } end
+local function refusal(txn, signIn, response)
+  local page = response.status == 401 and txn:get_var('txn.sign_in_page')
+  if page then return { status = 302, headers = { location = { page }, ['set-cookie'] = cookiesIn(signIn, response.headers) } } end
   local headers = {}
   if not signIn.speaks then
-    if answer.status ~= 401 and answer.status ~= 403 then return nil end
-    headers['www-authenticate'] = answer.headers['www-authenticate']
-    return { status = answer.status, headers = headers }
+    if response.status ~= 401 and response.status ~= 403 then return nil end
+    headers['www-authenticate'] = response.headers['www-authenticate']
+    return { status = response.status, headers = headers }
   end
-  for name, values in pairs(answer.headers) do
+  for name, values in pairs(response.headers) do
     if not framing[name] or name == 'content-encoding' then headers[name] = values end
   end
   local location = headers.location and each(headers.location)()
   if location and signIn.base and location:match('^/[^/]') then headers.location = { signIn.base .. location } end
-  return { status = answer.status, reason = answer.reason, headers = headers, body = answer.body }
+  return { status = response.status, reason = response.reason, headers = headers, body = response.body }
 end
 
 core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
@@ -106,21 +106,21 @@ core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
   end
   local client = core.httpclient()
   local url = 'http://asked' .. txn:get_var('txn.auth_path')
-  local hasResponse, answer = pcall(client.get, client, { url = url, headers = authRequestHeaders(txn, signIn), dst = 'unix@' .. socket })
+  local hasResponse, response = pcall(client.get, client, { url = url, headers = authRequestHeaders(txn, signIn), dst = 'unix@' .. socket })
   local function errorPage(status) return errorPageFor and errorPageFor(txn, status, true) end
-  if not hasResponse or answer.status < 200 or answer.status >= 500 then
+  if not hasResponse or response.status < 200 or response.status >= 500 then
     local page = errorPage(503)
     if page then txn:done(page) end
     return
   end
-  if answer.status < 300 then
-    copyIdentityHeaders(txn, signIn, answer.headers)
-    local cookies = cookiesIn(signIn, answer.headers)
+  if response.status < 300 then
+    copyIdentityHeaders(txn, signIn, response.headers)
+    local cookies = cookiesIn(signIn, response.headers)
     if #cookies > 0 then txn:set_var('txn.cookies', table.concat(cookies, '\n')) end
     txn:set_var('txn.admitted', true)
     return
   end
-  local reply = refusal(txn, signIn, answer)
+  local reply = refusal(txn, signIn, response)
   if reply then txn:done(errorPage(reply.status) or txn:reply(reply)) end
 end, 2)
 

@@ -11,7 +11,7 @@ import { HostPorts } from '../ports/host-ports.ts';
 import { QuorumContact } from '../quorum-contact.ts';
 import { deadEndpoints } from '../services/dead-endpoints.ts';
 import { changesHolders } from '../services/held-frontends.ts';
-import { gatewayTarget, kernelAnswers, nodeIpTarget } from '../services/kernel-answers.ts';
+import { gatewayTarget, kernelResponds, nodeIpTarget } from '../services/kernel-probe.ts';
 import { ServiceProxy, serviceRanges, sliceIndex } from '../services/service-proxy.ts';
 import { UnreachableNodes } from '../services/unreachable-nodes.ts';
 import type { NetworkContext } from './context.ts';
@@ -95,9 +95,9 @@ export function unreachableNodesPart(context: NetworkContext & ServiceParts): vo
     nodeName,
     nodes: () => statusUpdater.nodes.list(),
     contact,
-    answers: async (node, signal) => {
+    responds: async (node, signal) => {
       const target = cni?.podNetwork ? nodeIpTarget(node, daemonPorts.api) : gatewayTarget(node);
-      return !target || kernelAnswers(target, signal);
+      return !target || kernelResponds(target, signal);
     },
     onChange: (nodes) => proxy.setUnreachable(nodes),
     clock,

@@ -66,7 +66,7 @@ export class FamilyNetwork {
   #peers: readonly Peer[] = [];
   #knowsPeers = false;
   /** The node IP of each pod CIDR that answered the last check of direct routes. */
-  #answering: ReadonlyMap<string, string> = new Map();
+  #responding: ReadonlyMap<string, string> = new Map();
   #otherNodes: ReadonlySet<string> = new Set();
   /** The destinations of UDP traffic when flows were last checked. */
   #udpTargets: string | undefined;
@@ -153,7 +153,7 @@ export class FamilyNetwork {
   }
 
   async useDirect(found: readonly Peer[]): Promise<void> {
-    this.#answering = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
+    this.#responding = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
     const isPlain = (peer: Peer) => this.#hasResponded(peer);
     if (this.#peers.some((peer) => isPlain(peer) !== this.hasPlainRoute(peer))) await this.#route(isPlain);
   }
@@ -322,7 +322,7 @@ export class FamilyNetwork {
   }
 
   #hasResponded({ podCidr, nodeIp }: Peer): boolean {
-    return this.#answering.get(podCidr) === nodeIp;
+    return this.#responding.get(podCidr) === nodeIp;
   }
 
   #self(): Peer {

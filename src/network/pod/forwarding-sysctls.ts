@@ -44,7 +44,7 @@ export class ForwardingSysctls {
 
   /** Call it once the nftables table exists. Returns whether this node reports the path MTU to pods. */
   async enable(): Promise<boolean> {
-    await this.#expireUnansweredConnections();
+    await this.#expireUnrepliedConnections();
     return this.#family === 'IPv4' ? this.#forwardIPv4() : this.#forwardIPv6();
   }
 
@@ -78,7 +78,7 @@ export class ForwardingSysctls {
    * The conntrack entry of an unanswered SYN keeps its pod, even a dead one. Retransmissions go there too, and so do new
    * connections that reuse the client's port. The sysctl exists once a rule has loaded conntrack.
    */
-  #expireUnansweredConnections(): Promise<void> {
+  #expireUnrepliedConnections(): Promise<void> {
     return this.#sysctls.replaceDefault('/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent', '120', '5');
   }
 

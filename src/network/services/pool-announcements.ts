@@ -27,7 +27,7 @@ export interface PoolAnnouncementsOptions {
   /** The slices, with the index `sliceIndex`. */
   slices: Informer<EndpointSlice>;
   nodes: Informer<Node>;
-  announcer: Pick<AddressAnnouncer, 'set' | 'repeat' | 'answeredElsewhere'>;
+  announcer: Pick<AddressAnnouncer, 'set' | 'repeat' | 'claimedElsewhere'>;
   checks?: Pick<AddressChecks, 'setUses' | 'setConflicts'>;
   contact: QuorumContact;
   clock: Clock;
@@ -194,7 +194,7 @@ export class PoolAnnouncements {
     // Lower ranks probe less often. That bounds the broadcasts of a large cluster, and few nodes take an address at the same time.
     const isTurnOf = (rank: number | undefined) => rank !== undefined && this.#round % (rank + 1) === 0;
     const due = [...this.#ranks].filter(([ip, rank]) => this.#held.has(ip) || isTurnOf(rank));
-    const responded = await this.#options.announcer.answeredElsewhere(due.map(([ip]) => ip));
+    const responded = await this.#options.announcer.claimedElsewhere(due.map(([ip]) => ip));
 
     for (const [ip, rank] of due) {
       const conflicts = (this.#held.get(ip) ?? conflictsMax) + 1;

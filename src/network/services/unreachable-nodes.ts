@@ -12,7 +12,7 @@ export interface UnreachableNodesOptions {
   nodes: () => readonly Node[];
   contact: Pick<QuorumContact, 'isInDoubt'>;
   /** One attempt, until `signal` aborts. Never rejects. */
-  answers: (node: Node, signal: AbortSignal) => Promise<boolean>;
+  responds: (node: Node, signal: AbortSignal) => Promise<boolean>;
   /** Gets the names and IP addresses of the unreachable nodes. */
   onChange: (unreachable: ReadonlySet<string>) => void;
   clock: Clock;
@@ -68,13 +68,13 @@ export class UnreachableNodes {
   }
 
   async #probe(nodes: readonly Node[], signal: AbortSignal): Promise<void> {
-    const { answers, clock } = this.#options;
-    const probes = nodes.map((node) => ({ node, hasAnswered: false, end: new AbortController() }));
+    const { responds, clock } = this.#options;
+    const probes = nodes.map((node) => ({ node, hasResponded: false, end: new AbortController() }));
     try {
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
-        for (const probe of probes.filter(({ hasAnswered }) => !hasAnswered)) {
-          void answers(probe.node, probe.end.signal).then((hasResponded) => {
-            probe.hasAnswered ||= hasResponded;
+        for (const probe of probes.filter(({ hasResponded }) => !hasResponded)) {
+          void responds(probe.node, probe.end.signal).then((hasResponded) => {
+            probe.hasResponded ||= hasResponded;
           });
         }
         await delay(clock, attemptIntervalMs, signal);
@@ -84,9 +84,9 @@ export class UnreachableNodes {
     }
 
     const nowMs = clock.monotonicMs();
-    for (const { node, hasAnswered } of probes) {
+    for (const { node, hasResponded } of probes) {
       const { name } = node.metadata;
-      if (!hasAnswered) this.#silentMs.set(name, nowMs);
+      if (!hasResponded) this.#silentMs.set(name, nowMs);
       else if (nowMs - (this.#silentMs.get(name) ?? nowMs) >= returnMs) this.#silentMs.delete(name);
     }
   }

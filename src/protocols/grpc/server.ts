@@ -17,7 +17,7 @@ export interface Served<Input extends Shape = Shape, Output extends Shape = Shap
    * The return value is sent after all streamed messages; a stream may return nothing. `signal` aborts when the client
    * disconnects. Errors other than GrpcError are reported as 'Internal'.
    */
-  answer(
+  handle(
     request: MessageOf<Input>,
     call: { send(response: MessageOf<Output>): void; signal: AbortSignal },
   ): Promise<MessageOf<Output> | undefined>;
@@ -26,8 +26,8 @@ export interface Served<Input extends Shape = Shape, Output extends Shape = Shap
 /** A type-checked method handler. */
 export const served = <Input extends Shape, Output extends Shape>(
   method: Method<Input, Output>,
-  answer: Served<Input, Output>['answer'],
-): Served => ({ method, answer }) as unknown as Served;
+  handle: Served<Input, Output>['handle'],
+): Served => ({ method, handle }) as unknown as Served;
 
 export interface GrpcServer {
   /** Ends all connections and removes the socket. */
@@ -86,7 +86,7 @@ async function respond(stream: ServerHttp2Stream, name: string, methods: (name: 
       begin();
       if (!stream.destroyed) stream.write(framed(encode(responded, message)));
     };
-    const last = await found.answer(decode(requested, await requestIn(stream)), { send, signal: gone.signal });
+    const last = await found.handle(decode(requested, await requestIn(stream)), { send, signal: gone.signal });
     if (last) send(last);
   } catch (error) {
     const { code, fields } = error instanceof GrpcError ? error : new GrpcError('Internal', errorMessage(error));

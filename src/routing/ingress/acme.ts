@@ -39,7 +39,7 @@ export interface WantedCertificate {
   ownerClass: IngressClass | GatewayClass;
 }
 
-export const asksForCertificate = ({ metadata }: KubeObject) => metadata.annotations?.[acmeAnnotation] === 'true';
+export const requestsCertificate = ({ metadata }: KubeObject) => metadata.annotations?.[acmeAnnotation] === 'true';
 const isOrderable = ({ metadata }: KubeObject) => Boolean(metadata.annotations?.[directoryAnnotation]);
 export const usesDns = ({ metadata }: KubeObject) => Boolean(metadata.annotations?.[providerAnnotation]);
 
@@ -90,18 +90,18 @@ export function wantedCertificates(
       ownerClass: known?.ownerClass ?? ownerClass,
     });
   };
-  for (const ingress of ingresses.filter(asksForCertificate)) {
+  for (const ingress of ingresses.filter(requestsCertificate)) {
     for (const { secretName, hosts = [] } of ingress.spec?.tls ?? [])
       add(ingress, ownClassOf(ingress, classes), secretName, hosts);
   }
-  for (const gateway of gateways.filter(asksForCertificate)) {
+  for (const gateway of gateways.filter(requestsCertificate)) {
     const own = gatewayClasses.find(({ metadata }) => metadata.name === gateway.spec.gatewayClassName);
     for (const { hostname, tls } of gateway.spec.listeners) {
       const { kind = 'Secret', name, namespace = gateway.metadata.namespace } = tls?.certificateRefs?.[0] ?? { name: undefined };
       if (kind === 'Secret' && namespace === gateway.metadata.namespace) add(gateway, own, name, [hostname]);
     }
   }
-  for (const route of routes.filter(asksForCertificate)) {
+  for (const route of routes.filter(requestsCertificate)) {
     const own = ownClassOfRoute(route, classes);
     if (own && usesDns(own)) add(route, own, route.spec?.tls?.secretName, namesOfRoute(route));
   }

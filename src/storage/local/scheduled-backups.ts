@@ -15,15 +15,15 @@ import type { Pod } from '../../machinery/kinds/types.ts';
 import { persistentVolumeClaims, pods } from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import {
-  type BackupAnswer,
+  type BackupResponse,
   backedUp,
-  backupAnswer,
   backupAttempt,
   backupDamage,
   backupFailure,
   backupHold,
   backupMemoryOf,
   backupProgress,
+  backupResponse,
   backupRetry,
   backupSalt,
   backupTarget,
@@ -366,7 +366,7 @@ function versionOf(settings: BackupSettings | undefined): string {
 }
 
 /** `volume` is as it was when the backup began. A later request needs a later backup. */
-function responseTo(volume: PersistentVolume, response: Omit<BackupAnswer, 'request'>): Annotations {
+function responseTo(volume: PersistentVolume, response: Omit<BackupResponse, 'request'>): Annotations {
   const request = openRequestOf(volume);
-  return request === undefined ? {} : { [backupAnswer]: JSON.stringify({ request, ...response }) };
+  return request === undefined ? {} : { [backupResponse]: JSON.stringify({ request, ...response }) };
 }

@@ -45,7 +45,7 @@ async function backUpVolumes(
       requested.set(volume, new BackupRequest(request, await requestOn(volume, signal)));
       await annotate(volume, request);
     }
-    const failures = await awaitAnswers(requested, { namespace, request }, report, signal);
+    const failures = await awaitResponses(requested, { namespace, request }, report, signal);
     if (failures.length > 0) throw new Error(failures.join('; '));
   } finally {
     for (const volume of requested.keys()) await withdraw(volume, request);
@@ -53,7 +53,7 @@ async function backUpVolumes(
 }
 
 /** Resolves with the failures. */
-async function awaitAnswers(
+async function awaitResponses(
   requested: ReadonlyMap<VolumeReport, BackupRequest>,
   { namespace, request }: { namespace: string | undefined; request: string },
   ...[report, signal]: Parameters<Work>
@@ -73,7 +73,7 @@ async function awaitAnswers(
       const answer = byUid.has(volume.uid) ? byUid.get(volume.uid)?.backup.answer : { request, error: 'it was deleted' };
       const state = open.stateAfter(answer?.request);
       if (state === 'Lost') await annotate(volume, request);
-      if (state !== 'Answered') continue;
+      if (state !== 'Done') continue;
       if (answer?.error !== undefined) failures.push(`PVC ${claimOf(volume)}: ${answer.error}`);
       awaited.delete(volume);
     }

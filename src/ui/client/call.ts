@@ -51,9 +51,9 @@ export async function request(
   if (body !== undefined) headers['content-type'] = type ?? 'application/json';
   const sent = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
   // Browsers send equal requests one at a time if they may cache the response, so a slow one would delay those of other tabs.
-  const answer = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null, cache: 'no-store' });
-  if (answer.ok) return answer;
-  throw new ServerFailure(answer.status, await answer.text());
+  const response = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null, cache: 'no-store' });
+  if (response.ok) return response;
+  throw new ServerFailure(response.status, await response.text());
 }
 
 const pauseMs = 300;

@@ -7,7 +7,7 @@ import { draft } from './draft.ts';
 import { fragmentOf, seal } from './handover.ts';
 import { unfinished } from './tasks.ts';
 
-const answerMs = 1_500;
+const probeTimeoutMs = 1_500;
 /** Probes of the current node before failing over: a busy one is slow, too. */
 const attempts = 2;
 /** A code is valid for 15 minutes. After `usableMs`, too little of that is left to risk a draft on it. */
@@ -65,7 +65,7 @@ async function replacement(): Promise<string | undefined> {
 /** A cross-origin response is opaque, but proves that the node is reachable. */
 async function isReachable(origin: string): Promise<boolean> {
   try {
-    await fetch(`${origin}/livez`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(answerMs) });
+    await fetch(`${origin}/livez`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(probeTimeoutMs) });
     return true;
   } catch {
     return false;

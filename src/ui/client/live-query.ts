@@ -13,8 +13,8 @@ import { keepReconnecting } from './reconnect.ts';
  * The live result at a path below `/kontiki/why`; a view need not poll or watch. The server shares one result among identical
  * queries. A result holds only for the node's state in which it came.
  */
-export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): Pick<PollState<T>, 'answer' | 'failure'> {
-  const [state, setState] = useState<{ key?: string; answer?: T; failure?: string }>({});
+export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): Pick<PollState<T>, 'result' | 'failure'> {
+  const [state, setState] = useState<{ key?: string; result?: T; failure?: string }>({});
   const key = `${nodeState.value} ${path}`;
   useEffect(() => {
     if (path === undefined) return;
@@ -23,12 +23,12 @@ export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): P
     keepReconnecting(signal, async (resumed) => {
       const { body } = await request(withQuery(path, { watch: 'true' }), { signal });
       for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
-        setState({ key, answer: codec.decode<T>(JSON.parse(line)) });
+        setState({ key, result: codec.decode<T>(JSON.parse(line)) });
         resumed();
       }
     }).catch((error: Error) => signal.aborted || setState({ key, failure: error.message }));
     return () => end.abort();
   }, [key, codec]);
-  const { answer, failure } = state.key === key ? state : {};
-  return { ...(answer !== undefined && { answer }), ...(failure !== undefined && { failure }) };
+  const { result, failure } = state.key === key ? state : {};
+  return { ...(result !== undefined && { result }), ...(failure !== undefined && { failure }) };
 }

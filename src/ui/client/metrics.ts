@@ -28,8 +28,8 @@ export const metricsKey = ({ namespace = '', name }: Metrics['metadata']): strin
 
 /** By `metricsKey`. An undefined `path` fetches nothing. */
 export function useMetrics(path: string | undefined): { used: ReadonlyMap<string, Used>; failure: string | undefined } {
-  const { answer, failure } = usePolled<{ items: Metrics[] }>(path, pollIntervalMs);
-  const used = useMemo(() => new Map(answer?.items.map((item) => [metricsKey(item.metadata), usedBy(item)])), [answer]);
+  const { result, failure } = usePolled<{ items: Metrics[] }>(path, pollIntervalMs);
+  const used = useMemo(() => new Map(result?.items.map((item) => [metricsKey(item.metadata), usedBy(item)])), [result]);
   return { used, failure };
 }
 

@@ -6,7 +6,7 @@ import { call, ServerFailure } from './call.ts';
 import { nodeState } from './connection.ts';
 
 export interface PollState<T> {
-  answer?: T;
+  result?: T;
   failure?: string;
   again(): void;
 }
@@ -21,9 +21,9 @@ interface Posted {
 const retryMs = 1_000;
 
 /** `everyMs` 0 fetches once. A polled response describes the present, so it is dropped when the node's state changes, or two polls fail. */
-export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, codec?: KeyCodec<T>): PollState<T> {
-  const { path, body } = typeof asked === 'object' ? asked : { path: asked, body: undefined };
-  const [state, setState] = useState<{ key?: string; answer?: T; failure?: string }>({});
+export function usePolled<T>(request: string | Posted | undefined, everyMs = 0, codec?: KeyCodec<T>): PollState<T> {
+  const { path, body } = typeof request === 'object' ? request : { path: request, body: undefined };
+  const [state, setState] = useState<{ key?: string; result?: T; failure?: string }>({});
   const key = `${everyMs > 0 && nodeState.value} ${path}`;
   const [round, setRound] = useState(0);
   useEffect(() => {
@@ -34,8 +34,8 @@ export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, co
     const poll = async () => {
       let nextMs = document.hidden ? everyMs * 5 : everyMs;
       try {
-        const answer = await call<T>(path, { signal: end.signal, ...(body && { method: 'POST', body }) });
-        setState({ key, answer: codec ? codec.decode<T>(answer) : answer });
+        const result = await call<T>(path, { signal: end.signal, ...(body && { method: 'POST', body }) });
+        setState({ key, result: codec ? codec.decode<T>(result) : result });
         failures = 0;
       } catch (error) {
         if (end.signal.aborted) return;
@@ -55,7 +55,7 @@ export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, co
   }, [key, body, everyMs, codec, round]);
   const isCurrent = state.key === key;
   return {
-    ...(isCurrent && state.answer !== undefined && { answer: state.answer }),
+    ...(isCurrent && state.result !== undefined && { result: state.result }),
     ...(isCurrent && state.failure !== undefined && { failure: state.failure }),
     again: () => setRound((count) => count + 1),
   };

@@ -37,8 +37,8 @@ export async function readSession(
   signal: AbortSignal,
 ): Promise<{ session?: SessionUser; hasQuorum: boolean; refusal?: string | undefined }> {
   try {
-    const answer = await call('/ui/session', { signal });
-    const { hasQuorum = true, ...session } = sessionCodec.decode<SessionUser & { hasQuorum?: boolean }>(answer);
+    const response = await call('/ui/session', { signal });
+    const { hasQuorum = true, ...session } = sessionCodec.decode<SessionUser & { hasQuorum?: boolean }>(response);
     return { session, hasQuorum };
   } catch (error) {
     if (!isUnauthorized(error)) throw error;

@@ -16,6 +16,6 @@ export const volumesPathOf = ({ namespace, name }: VolumeScope): string =>
 
 /** An undefined `scope` fetches nothing. Nor does an outage: a node without a quorum reports the health that it last knew. */
 export function useVolumes(scope: VolumeScope | undefined): { items: readonly VolumeReport[]; failure: string | undefined } {
-  const { answer, failure } = usePolled<VolumeReports>(scope && isLive.value ? volumesPathOf(scope) : undefined, pollIntervalMs);
-  return useMemo(() => ({ items: answer?.items ?? [], failure }), [answer, failure]);
+  const { result, failure } = usePolled<VolumeReports>(scope && isLive.value ? volumesPathOf(scope) : undefined, pollIntervalMs);
+  return useMemo(() => ({ items: result?.items ?? [], failure }), [result, failure]);
 }

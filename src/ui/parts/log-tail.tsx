@@ -12,7 +12,7 @@ export function LogTail(props: { namespace: string; pod: string; container: stri
     const end = new AbortController();
     const query = new URLSearchParams({ container, tailLines: String(lines), ...(previous && { previous: 'true' }) });
     request(`/api/v1/namespaces/${namespace}/pods/${pod}/log?${query}`, { signal: end.signal, accept: '*/*' })
-      .then((answer) => answer.text())
+      .then((response) => response.text())
       // A container that never ran has no log, and the user may lack permission.
       .then(setText, () => setText(''));
     return () => end.abort();

@@ -13,7 +13,7 @@ export interface Usage extends Partial<Record<Field, (number | null)[]>> {
   at: number[];
 }
 
-interface Asked {
+interface UsageSubject {
   of: 'nodes' | 'pods' | 'volumes';
   namespace?: string | undefined;
   name?: string | undefined;
@@ -36,18 +36,18 @@ const shown: readonly [field: Field, name: string][] = [
   ['disk', 'Disk'],
 ];
 
-/** Undefined while it loads, and without permission. Undefined `asked` fetches nothing. */
-export function useUsage(asked: Asked | undefined, seconds = daySeconds): readonly Usage[] | undefined {
-  const query = new URLSearchParams({ of: asked?.of ?? '', sinceSeconds: String(seconds), points: String(points) });
-  if (asked?.namespace) query.set('namespace', asked.namespace);
-  if (asked?.name) query.set('name', asked.name);
-  const { answer } = usePolled<{ items: Usage[] }>(asked && `/kontiki/usage?${query}`, pollIntervalMs);
-  return answer?.items.filter(({ at }) => at.length > 0);
+/** Undefined while it loads, and without permission. Undefined `subject` fetches nothing. */
+export function useUsage(subject: UsageSubject | undefined, seconds = daySeconds): readonly Usage[] | undefined {
+  const query = new URLSearchParams({ of: subject?.of ?? '', sinceSeconds: String(seconds), points: String(points) });
+  if (subject?.namespace) query.set('namespace', subject.namespace);
+  if (subject?.name) query.set('name', subject.name);
+  const { result } = usePolled<{ items: Usage[] }>(subject && `/kontiki/usage?${query}`, pollIntervalMs);
+  return result?.items.filter(({ at }) => at.length > 0);
 }
 
-export function UsageCurves(asked: Asked) {
+export function UsageCurves(subject: UsageSubject) {
   const [seconds, setSeconds] = useState(daySeconds);
-  const items = useUsage(asked, seconds);
+  const items = useUsage(subject, seconds);
 
   return (
     <section aria-label="Usage" class="usage">

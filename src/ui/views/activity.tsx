@@ -20,7 +20,7 @@ export function Activity({ namespace }: { namespace: string | undefined }) {
   const user = currentRoute.value.query.get('user') || undefined;
   const query = new URLSearchParams({ ...(user && { user }), ...(namespace && { namespace }) });
   // It is not polled: each request makes all nodes store their entries.
-  const { answer, failure, again } = usePolled<AuditReport>(`${auditPath}?${query}`);
+  const { result, failure, again } = usePolled<AuditReport>(`${auditPath}?${query}`);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const typed = String(new FormData(event.target as HTMLFormElement).get('user')).trim() || undefined;
@@ -47,20 +47,20 @@ export function Activity({ namespace }: { namespace: string | undefined }) {
         <button type="submit">Show</button>
       </form>
       {failure && <p role="alert">{failure}</p>}
-      {!answer && !failure && <p class="note">Loading …</p>}
-      {answer?.items.length === 0 && <p class="note">No entries.</p>}
-      {answer?.similarUser && (
+      {!result && !failure && <p class="note">Loading …</p>}
+      {result?.items.length === 0 && <p class="note">No entries.</p>}
+      {result?.similarUser && (
         <p>
-          Did you mean <UserLink name={answer.similarUser} namespace={namespace} />?
+          Did you mean <UserLink name={result.similarUser} namespace={namespace} />?
         </p>
       )}
       <ol class="events" aria-label="Activity">
-        {answer?.items.toReversed().map((item, index) => (
+        {result?.items.toReversed().map((item, index) => (
           <Item key={index} item={item} namespace={namespace} />
         ))}
       </ol>
-      {answer?.more && <p class="note">For older entries, use kontiki audit --until {answer.items[0]?.at}</p>}
-      {answer?.missing.map((gap, index) => (
+      {result?.more && <p class="note">For older entries, use kontiki audit --until {result.items[0]?.at}</p>}
+      {result?.missing.map((gap, index) => (
         <p key={index} class="note">
           <Verbatim text={gapText(gap, timeText)} />
         </p>

@@ -56,14 +56,14 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
 
   const query = new URLSearchParams({ of: 'ways', ...(namespace && { namespace }) });
   const routes = usePolled<{ entrances: EntryPoint[]; unread?: string[] }>(`/kontiki/why?${query}`, pollIntervalMs);
-  const { entrances: entryPoints = [], unread = [] } = routes.answer ?? {};
+  const { entrances: entryPoints = [], unread = [] } = routes.result ?? {};
   const found = useProblems(namespace);
   const failures = [...lists, services, routes, found].flatMap(({ failure }) => failure ?? []);
 
   const groups = Map.groupBy(parts, ({ object: { metadata } }) => `${metadata.namespace}/${applicationOf(metadata)}`);
   const sorted = [...groups]
     .map(([id, group]) =>
-      assessed(id, group, servicesOf(group, services.parts), entryPoints, isLive.value ? found.answer : undefined),
+      assessed(id, group, servicesOf(group, services.parts), entryPoints, isLive.value ? found.result : undefined),
     )
     .sort((a, b) => healthOrder.indexOf(a.health) - healthOrder.indexOf(b.health) || a.id.localeCompare(b.id));
   const known = new Set(sorted.flatMap((application) => application.entryPoints).map(objectKey));
@@ -83,7 +83,7 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
           {lists.some(({ loading }) => loading) ? 'Loading …' : `No applications${namespace ? ` in ${namespace}` : ''}.`}
         </p>
       )}
-      {found.answer && <UnknownChecks {...found.answer} />}
+      {found.result && <UnknownChecks {...found.result} />}
       {lost.length > 0 && (
         <section class="problem-list" aria-label="Routes without an application">
           {lost.map((entryPoint) => (

@@ -37,8 +37,8 @@ export function Backups() {
 }
 
 function ClusterBackups() {
-  const { answer: schedule, failure } = usePolled<BackupSchedule>(backupsPath, pollIntervalMs);
-  const problems = useProblems(undefined).answer?.problems.filter(({ id }) => id?.startsWith('backups/')) ?? [];
+  const { result: schedule, failure } = usePolled<BackupSchedule>(backupsPath, pollIntervalMs);
+  const problems = useProblems(undefined).result?.problems.filter(({ id }) => id?.startsWith('backups/')) ?? [];
   if (failure) return <p role="alert">{failure}</p>;
   if (!schedule) return <p class="note">Loading …</p>;
 
@@ -124,7 +124,7 @@ function Next({ nextMs, isOverdue, isPaused }: BackupSchedule) {
 
 /** The checklist's open items about backups. */
 function Advice() {
-  const open = useChecklist().answer?.items.filter(({ id, state }) => state === 'open' && adviceIds.includes(id)) ?? [];
+  const open = useChecklist().result?.items.filter(({ id, state }) => state === 'open' && adviceIds.includes(id)) ?? [];
   if (open.length === 0) return null;
 
   return (

@@ -13,8 +13,8 @@ import { Verbatim } from '../parts/verbatim.tsx';
 
 /** `version` changes with the object and triggers a refetch. */
 export function Certificates({ of, version }: { of: DataObject; version: string | undefined }) {
-  const { answer, failure } = usePolled<Report>(`${withQuery(certificatesPath, { ...of })}#${version}`);
-  const { keys = [], unusable } = answer ?? {};
+  const { result, failure } = usePolled<Report>(`${withQuery(certificatesPath, { ...of })}#${version}`);
+  const { keys = [], unusable } = result ?? {};
   if (keys.length === 0 && !unusable && !failure) return null;
   return (
     <section aria-label="Certificates">

@@ -24,10 +24,10 @@ export function useChecklist(): PollState<Checklist> {
 }
 
 export function ProductionChecklist() {
-  const { answer, failure, again } = useChecklist();
+  const { result, failure, again } = useChecklist();
   const [refusal, setRefusal] = useState('');
   if (failure) return <p class="note">The production checklist is unavailable: {failure}</p>;
-  if (!answer) return null;
+  if (!result) return null;
 
   const dismiss = async ({ id, state }: ChecklistItem) => {
     try {
@@ -47,14 +47,14 @@ export function ProductionChecklist() {
   );
 
   // A node that is down makes an item unknown, and there is nothing to do about it here.
-  const open = answer.items.filter(({ state }) => state === 'open');
-  const others = answer.items.filter(({ state }) => state !== 'open');
+  const open = result.items.filter(({ state }) => state === 'open');
+  const others = result.items.filter(({ state }) => state !== 'open');
   const unknown = others.filter(({ state }) => state === 'unknown').length;
   return (
     <section aria-label="Production checklist">
       <h2>
         Production checklist{' '}
-        <small>{open.length === 0 ? 'nothing is open' : `${open.length} of ${answer.items.length} open`}</small>
+        <small>{open.length === 0 ? 'nothing is open' : `${open.length} of ${result.items.length} open`}</small>
       </h2>
       {refusal && <p role="alert">{refusal}</p>}
       {open.length > 0 && list(open)}

@@ -8,9 +8,9 @@ import { Ago } from '../parts/times.tsx';
 const refreshMs = 30_000;
 
 export function VolumeTrash({ namespace }: { namespace: string | undefined }) {
-  const { answer, failure } = usePolled<DeletedVolumes>(deletedVolumesPath, refreshMs, deletedVolumesCodec);
-  const items = answer?.items.filter(({ claim }) => !namespace || claim?.startsWith(`${namespace}/`)) ?? [];
-  const unreachable = answer?.unreachable ?? [];
+  const { result, failure } = usePolled<DeletedVolumes>(deletedVolumesPath, refreshMs, deletedVolumesCodec);
+  const items = result?.items.filter(({ claim }) => !namespace || claim?.startsWith(`${namespace}/`)) ?? [];
+  const unreachable = result?.unreachable ?? [];
   if (items.length === 0 && unreachable.length === 0 && !failure) return null;
   return (
     <section aria-label="Volume trash">

@@ -23,7 +23,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
   const [nowMs] = useState(Date.now);
   const [chosen, setChosen] = useState<string>();
   const query = new URLSearchParams({ since: String(nowMs - period), ...(namespace && { namespace }) });
-  const { answer, failure, again } = usePolled<{ items: DeletedObject[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
+  const { result, failure, again } = usePolled<{ items: DeletedObject[]; more: boolean }>(`/kontiki/history/deleted?${query}`);
   const close = () => {
     setChosen(undefined);
     again();
@@ -41,10 +41,10 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
         </select>
       </p>
       {failure && <p role="alert">{failure}</p>}
-      {!answer && !failure && <p class="note">Loading …</p>}
-      {answer?.items.length === 0 && isLive.value && <p class="note">No deleted objects to restore in this time range.</p>}
+      {!result && !failure && <p class="note">Loading …</p>}
+      {result?.items.length === 0 && isLive.value && <p class="note">No deleted objects to restore in this time range.</p>}
       <ol class="events">
-        {answer?.items.map(({ object, kind, namespace: within, name, revision, at, ...author }) => {
+        {result?.items.map(({ object, kind, namespace: within, name, revision, at, ...author }) => {
           const [kindName = ''] = object.split('/');
           const of = { kindName, namespace: within, name };
           const key = `${within}/${object}/${revision}`;
@@ -61,7 +61,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
           );
         })}
       </ol>
-      {answer?.more && <p class="note">Older deletions are not shown.</p>}
+      {result?.more && <p class="note">Older deletions are not shown.</p>}
       <VolumeTrash namespace={namespace} />
       <LatestRestores />
     </>

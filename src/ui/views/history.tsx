@@ -14,12 +14,12 @@ import { Restoration, type Restored, type RestorePoint } from './restoration.tsx
 export function History({ of, version }: { of: Restored; version: string | undefined }) {
   const { kindName, namespace, name } = of;
   const query = new URLSearchParams({ of: `${kindName}/${name}`, ...(namespace && { namespace }) });
-  const { answer, failure } = usePolled<ObjectHistory>(`/kontiki/history?${query}#${version}`);
+  const { result, failure } = usePolled<ObjectHistory>(`/kontiki/history?${query}#${version}`);
   const mayRestore = useMayRestore(of, version === undefined);
   const [chosen, setChosen] = useState<RestorePoint>();
   // The previous result stays until the next one arrives.
-  const last = useRef<typeof answer>(undefined);
-  if (answer) last.current = answer;
+  const last = useRef<typeof result>(undefined);
+  if (result) last.current = result;
   const { changes, missing = [] } = last.current ?? {};
   if (failure) return <p role="alert">{failure}</p>;
   if (!changes) return <p class="note">Loading …</p>;

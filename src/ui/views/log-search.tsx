@@ -56,25 +56,25 @@ export function FoundLogs(logs: SearchedLogs) {
     const timer = setTimeout(() => setUrl(typed), pauseMs);
     return () => clearTimeout(timer);
   }, [typed]);
-  const { answer, failure, again } = usePolled<LogSearchResult>(url === typed ? url : undefined);
+  const { result, failure, again } = usePolled<LogSearchResult>(url === typed ? url : undefined);
 
   if (failure) return <p role="alert">{failure}</p>;
   if (typed === undefined) return <p class="note">There are no pods to search.</p>;
-  if (!answer) return <p role="status">Searching …</p>;
+  if (!result) return <p role="status">Searching …</p>;
   return (
     <>
       <p class="tools">
-        <span role="status">{sentence(`found ${summaryOf(answer)}`)}</span>
+        <span role="status">{sentence(`found ${summaryOf(result)}`)}</span>
         <button type="button" onClick={again}>
           Search again
         </button>
       </p>
-      {[...gapWarnings(answer), ...removalWarnings(answer)].map((warning) => (
+      {[...gapWarnings(result), ...removalWarnings(result)].map((warning) => (
         <p key={warning} role="alert">
           {sentence(warning)}
         </p>
       ))}
-      {answer.lines.length > 0 && <LogLines lines={answer.lines} textOf={foundText} />}
+      {result.lines.length > 0 && <LogLines lines={result.lines} textOf={foundText} />}
     </>
   );
 }

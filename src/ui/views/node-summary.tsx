@@ -67,11 +67,11 @@ export function Nodes() {
 function Upgrade() {
   const { mayGet } = useAllPermissions();
   const path = mayGet(upgradePath) ? upgradePath : undefined;
-  const { answer } = usePolled<{ upgrade: UpgradeReport | null }>(path, upgradePollIntervalMs, upgradeResponseCodec);
-  const lines = answer?.upgrade ? upgradeLines(answer.upgrade) : [];
+  const { result } = usePolled<{ upgrade: UpgradeReport | null }>(path, upgradePollIntervalMs, upgradeResponseCodec);
+  const lines = result?.upgrade ? upgradeLines(result.upgrade) : [];
   if (lines.length === 0) return null;
   return (
-    <p role="status" class={answer?.upgrade?.failure ? 'bad' : 'note'}>
+    <p role="status" class={result?.upgrade?.failure ? 'bad' : 'note'}>
       {lines.map((line) => (
         <span key={line}>{line} </span>
       ))}
@@ -80,11 +80,11 @@ function Upgrade() {
 }
 
 export function FailureImpact() {
-  const { answer } = usePolled<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresPollIntervalMs, whyCodec);
-  const [worst] = answer?.failures ?? [];
+  const { result } = usePolled<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresPollIntervalMs, whyCodec);
+  const [worst] = result?.failures ?? [];
   // Users who may not read all affected objects see nothing. The server may have cached it before an outage.
-  if (!answer || !worst || !isLive.value) return null;
-  const together = [...Map.groupBy(answer.failures, ({ effects }) => effects.join('; '))];
+  if (!result || !worst || !isLive.value) return null;
+  const together = [...Map.groupBy(result.failures, ({ effects }) => effects.join('; '))];
   return (
     <section aria-label="If a node failed now">
       <h2>If a node failed now</h2>

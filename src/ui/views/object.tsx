@@ -57,7 +57,7 @@ function useObject(kind: Kind | undefined, namespace: string | undefined, name: 
   const { items, failure, isForbidden, loading } = useObjects(path);
   const polled = usePolled<KubeObject>(kind && isForbidden ? pathOf(kind, namespace, name) : undefined, objectPollMs);
   if (!isForbidden) return { object: items[0], failure, loading };
-  return { object: polled.answer, failure: polled.failure, loading: !polled.answer && !polled.failure };
+  return { object: polled.result, failure: polled.failure, loading: !polled.result && !polled.failure };
 }
 
 export function ObjectPage({ kindName, namespace, name }: { kindName: string; namespace: string | undefined; name: string }) {
@@ -146,7 +146,7 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
   const data = dataObjectOf(kind, namespace, name);
   const { type, immutable } = object as { type?: string; immutable?: boolean };
   const query = new URLSearchParams({ of: `${nameOf(kind)}/${name}`, ...(namespace && { namespace }) });
-  const { answer, failure } = usePolled<Why>(
+  const { result, failure } = usePolled<Why>(
     explained.has(nameOf(kind)) ? `/kontiki/why?${query}` : undefined,
     pollIntervalMs,
     whyCodec,
@@ -155,22 +155,22 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
     <>
       {failure && <p role="alert">{failure}</p>}
       {nameOf(kind) === 'persistentvolumeclaims' && <Volume namespace={namespace} name={name} />}
-      {answer && (
+      {result && (
         <section aria-label="Why" class="why">
           <p>
-            <strong>{answer.label}</strong>
+            <strong>{result.label}</strong>
           </p>
           <ul>
-            {answer.why.map((reason) => (
+            {result.why.map((reason) => (
               <li key={reason}>
                 <Verbatim text={reason} />
               </li>
             ))}
           </ul>
-          {answer.fixes.length > 0 && <p class="fix">{adviceLines(answer).join('\n')}</p>}
+          {result.fixes.length > 0 && <p class="fix">{adviceLines(result).join('\n')}</p>}
         </section>
       )}
-      {nameOf(kind) === 'ingresses.networking.k8s.io' && <Ingress ingress={object} certificates={answer?.certificates} />}
+      {nameOf(kind) === 'ingresses.networking.k8s.io' && <Ingress ingress={object} certificates={result?.certificates} />}
       <dl class="facts">
         <dt>Created</dt>
         <dd>

@@ -11,20 +11,20 @@ import { ProblemCards, UnknownChecks, useProblems } from './problems.tsx';
 import { RecentChanges } from './recent-changes.tsx';
 
 export function Overview({ namespace }: { namespace: string | undefined }) {
-  const { answer, failure } = useProblems(namespace);
-  const { problems = [], unread = [] } = answer ?? {};
+  const { result, failure } = useProblems(namespace);
+  const { problems = [], unread = [] } = result ?? {};
 
   // Most alerts are in the list of problems already.
   const alerts = useAlerts(namespace);
   const listed = new Set(problems.map(({ id }) => id));
-  const otherAlerts = alerts.answer?.items.filter(({ id }) => !listed.has(id)) ?? [];
+  const otherAlerts = alerts.result?.items.filter(({ id }) => !listed.has(id)) ?? [];
 
   const namespaces = useTable(namespace && '/api/v1/namespaces').rows.map(({ object }) => object.metadata.name);
   if (namespace && namespaces.length > 0 && !namespaces.includes(namespace))
     return <h1 class="sentence">There is no namespace {namespace}</h1>;
 
-  const unanswered = { text: failure || !isLive.value ? 'Health is unknown' : 'Loading …', style: '' };
-  const { text, style } = answer && isLive.value ? headline(answer, otherAlerts.length) : unanswered;
+  const unknown = { text: failure || !isLive.value ? 'Health is unknown' : 'Loading …', style: '' };
+  const { text, style } = result && isLive.value ? headline(result, otherAlerts.length) : unknown;
 
   return (
     <>
@@ -33,8 +33,8 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
       </h1>
       {failure && <p role="alert">{failure}</p>}
       {unread.length > 0 && <p class="note">Not checked, since you may not list them: {unread.join(', ')}.</p>}
-      {answer && <UnknownChecks {...answer} />}
-      {answer && <ProblemCards {...answer} />}
+      {result && <UnknownChecks {...result} />}
+      {result && <ProblemCards {...result} />}
       <Alerts items={otherAlerts} failure={alerts.failure} />
       <div class="columns">
         <div>

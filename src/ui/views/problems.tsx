@@ -13,7 +13,7 @@ import { linkTo } from '../router.ts';
 /** Further cards appear on request, and without a log, since each log takes requests of its own. */
 const firstCards = 12;
 
-export function useProblems(namespace: string | undefined): { answer?: ProblemList; failure?: string } {
+export function useProblems(namespace: string | undefined): { result?: ProblemList; failure?: string } {
   const scope = namespace ? `&scope=namespace&namespace=${encodeURIComponent(namespace)}` : '';
   return useLiveQuery<ProblemList>(`/kontiki/why?of=cluster&failures=false${scope}`, whyCodec);
 }

@@ -9,14 +9,14 @@ const pollIntervalMs = 10_000;
 
 export function RecentChanges({ namespace }: { namespace: string | undefined }) {
   const query = new URLSearchParams(namespace && { namespace });
-  const { answer, failure } = usePolled<{ changes: RecentChange[] }>(`/kontiki/history/recent?${query}`, pollIntervalMs);
+  const { result, failure } = usePolled<{ changes: RecentChange[] }>(`/kontiki/history/recent?${query}`, pollIntervalMs);
   return (
     <section aria-label="Recent changes">
       <h2>Recent changes</h2>
       {failure && <p class="note">{failure}</p>}
-      {answer?.changes.length === 0 && <p class="note">No changes in the retained history.</p>}
+      {result?.changes.length === 0 && <p class="note">No changes in the retained history.</p>}
       <ol class="events">
-        {answer?.changes.map((change) => (
+        {result?.changes.map((change) => (
           <li key={`${change.at} ${change.user} ${change.did} ${change.objects[0]?.name}`}>
             <ChangeLine change={change} />
           </li>

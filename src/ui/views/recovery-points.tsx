@@ -18,14 +18,14 @@ import { Ago } from '../parts/times.tsx';
 const pollIntervalMs = 10 * 60_000;
 
 export function RecoveryPoints({ schedule: { pointsVersion } }: { schedule: BackupSchedule }) {
-  const { answer, failure, again } = usePolled<ReportedPoints>(recoveryPointsPath, pollIntervalMs);
+  const { result, failure, again } = usePolled<ReportedPoints>(recoveryPointsPath, pollIntervalMs);
   const listedVersion = useRef(pointsVersion);
   useEffect(() => {
     if (listedVersion.current !== pointsVersion) again();
     listedVersion.current = pointsVersion;
   }, [pointsVersion]);
 
-  const hasOtherClusters = new Set(answer?.items.map(({ cluster }) => cluster)).size > 1;
+  const hasOtherClusters = new Set(result?.items.map(({ cluster }) => cluster)).size > 1;
   return (
     <section aria-label="Recovery points">
       <h2>Recovery points</h2>
@@ -37,12 +37,12 @@ export function RecoveryPoints({ schedule: { pointsVersion } }: { schedule: Back
           </button>
         </p>
       )}
-      {!answer && !failure && <p class="note">Reading the backup target …</p>}
-      {answer?.items.length === 0 && <p class="note">The target has no recovery points yet.</p>}
-      {answer?.items.map((point) => (
-        <Point key={point.name} to={answer.to} point={point} showsCluster={hasOtherClusters} />
+      {!result && !failure && <p class="note">Reading the backup target …</p>}
+      {result?.items.length === 0 && <p class="note">The target has no recovery points yet.</p>}
+      {result?.items.map((point) => (
+        <Point key={point.name} to={result.to} point={point} showsCluster={hasOtherClusters} />
       ))}
-      {Boolean(answer?.more) && <p class="note">{answer?.more} older ones are not shown: kontiki backup list has all.</p>}
+      {Boolean(result?.more) && <p class="note">{result?.more} older ones are not shown: kontiki backup list has all.</p>}
     </section>
   );
 }

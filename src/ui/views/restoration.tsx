@@ -32,15 +32,15 @@ export interface Restored {
 
 export function Restoration({ of, then, onClose }: { of: Restored; then: RestorePoint; onClose(): void }) {
   const { kindName, namespace, name } = of;
-  const asked = { of: `${kindName}/${name}`, ...(namespace && { namespace }) };
+  const subject = { of: `${kindName}/${name}`, ...(namespace && { namespace }) };
   const [except, setExcept] = useState<readonly string[]>([]);
   const [newPorts, setNewPorts] = useState(false);
   const [[key, value]] = Object.entries(then) as [[string, number]];
-  const query = new URLSearchParams({ ...asked, [key]: String(value) });
+  const query = new URLSearchParams({ ...subject, [key]: String(value) });
   for (const one of except) query.append('except', one);
   if (newPorts) query.set('newPorts', 'true');
   const path = `/kontiki/history/restoration?${query}`;
-  const { answer: plan, failure, again } = usePolled<Plan>(path);
+  const { result: plan, failure, again } = usePolled<Plan>(path);
   const { clashes = [] } = plan ?? {};
   const run = async (report: (text: string) => void) => {
     if (!plan) return '';
@@ -145,13 +145,13 @@ function Outcome({ plan: { at, steps, notes } }: { plan: Plan }) {
 
 /** The user's latest restores, including those started from a page that was closed since. */
 export function LatestRestores() {
-  const { answer } = usePolled<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
-  if (!answer?.items.length) return null;
+  const { result } = usePolled<{ items: RestorationRun[] }>('/kontiki/history/restorations', 10_000);
+  if (!result?.items.length) return null;
   return (
     <section aria-label="Recent restores">
       <h2>Your recent restores</h2>
       <ol class="events">
-        {answer.items.slice(0, latestMax).map((run) => (
+        {result.items.slice(0, latestMax).map((run) => (
           <li key={run.id}>
             <Ago at={run.began} /> <strong>{run.object}</strong> {run.namespace && `in ${run.namespace}`}: {runText(run, 'it')}
           </li>

@@ -26,18 +26,18 @@ export const subjectOf = ({ kind }: Kind, name: string): string => `${kind.toLow
 
 export function RetainedLogs({ kind, namespace, name }: { kind: Kind; namespace: string; name: string }) {
   const subject = subjectOf(kind, name);
-  const { answer, failure } = usePolled<RetainedList>(
+  const { result, failure } = usePolled<RetainedList>(
     `${retainedLogsPath}?${new URLSearchParams({ namespace, of: subject })}`,
     refreshMs,
   );
-  const { items = [], unreachable = [] } = answer ?? {};
+  const { items = [], unreachable = [] } = result ?? {};
 
   return (
     <section aria-label="Deleted pods">
       <h2>Logs of deleted pods</h2>
       {failure && <p class="note">{failure}</p>}
       {unreachable.length > 0 && <p class="note">No response from {unreachable.join(', ')}.</p>}
-      {answer && items.length + unreachable.length === 0 && <p class="note">The nodes have none.</p>}
+      {result && items.length + unreachable.length === 0 && <p class="note">The nodes have none.</p>}
       {items
         .slice(0, podsMax)
         .flatMap((pod) => pod.runs.map((run) => <Run key={`${pod.uid}/${run.container}/${run.attempt}`} pod={pod} run={run} />))}
@@ -52,7 +52,7 @@ export function RetainedLogs({ kind, namespace, name }: { kind: Kind; namespace:
 
 function Run({ pod, run }: { pod: RetainedPod; run: RetainedRun }) {
   const [isOpen, setOpen] = useState(false);
-  const { answer, failure } = usePolled<RetainedText>(isOpen ? retainedTextUrl(pod, run, { tailLines }) : undefined);
+  const { result, failure } = usePolled<RetainedText>(isOpen ? retainedTextUrl(pod, run, { tailLines }) : undefined);
 
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -64,7 +64,7 @@ function Run({ pod, run }: { pod: RetainedPod; run: RetainedRun }) {
         </small>
       </summary>
       {failure && <p role="alert">{failure}</p>}
-      {answer && <pre class="log">{plainText(answer.text) || 'The log is empty.'}</pre>}
+      {result && <pre class="log">{plainText(result.text) || 'The log is empty.'}</pre>}
     </details>
   );
 }

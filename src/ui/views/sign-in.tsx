@@ -7,7 +7,7 @@ import { detailOf, signedOut } from '../client/session.ts';
 export function SignIn() {
   const [failure, setFailure] = useState<string>();
   const { reason, isUnconfirmed } = signedOut.value ?? {};
-  const { answer } = usePolled<{ hasProvider: boolean }>('/ui/ways');
+  const { result } = usePolled<{ hasProvider: boolean }>('/ui/ways');
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
     const token = String(new FormData(event.target as HTMLFormElement).get('token'));
@@ -30,7 +30,7 @@ export function SignIn() {
       <p>
         On a cluster node, or wherever you have a kubeconfig, run <code>kontiki ui</code>. It opens a link that signs you in.
       </p>
-      {answer?.hasProvider && (
+      {result?.hasProvider && (
         <p>
           <a class="button" href="/ui/openid" target={draft.value ? '_blank' : '_self'}>
             Sign in with OIDC (single sign-on)

@@ -9,13 +9,13 @@ import { linkTo } from '../router.ts';
 const pollIntervalMs = 10_000;
 
 export function UsedBy({ of }: { of: DataObject }) {
-  const { answer, failure } = usePolled<Report>(withQuery(usedByPath, { ...of }), pollIntervalMs);
+  const { result, failure } = usePolled<Report>(withQuery(usedByPath, { ...of }), pollIntervalMs);
   return (
     <section aria-label="Used by">
       <h2>Used by</h2>
       {failure && <p role="alert">{failure}</p>}
-      {!answer && !failure && <p class="note">Loading …</p>}
-      {answer && <Referrers report={answer} home={of.namespace} />}
+      {!result && !failure && <p class="note">Loading …</p>}
+      {result && <Referrers report={result} home={of.namespace} />}
     </section>
   );
 }

@@ -26,9 +26,9 @@ const everyMs = 5_000;
 const dayMs = 86_400_000;
 
 export function Users() {
-  const { answer, failure, again } = usePolled<AccessView[]>(accessPath, everyMs);
+  const { result, failure, again } = usePolled<AccessView[]>(accessPath, everyMs);
   const { mayPost } = useAllPermissions();
-  const all = certificateCodec.decode<AccessView[]>(answer ?? []);
+  const all = certificateCodec.decode<AccessView[]>(result ?? []);
   const good = all.filter(({ state }) => state === 'good');
   const names = [...new Set(good.map(({ name }) => name))];
   return (
@@ -37,7 +37,7 @@ export function Users() {
       <p class="note">Users with a client certificate in their kubeconfig. OIDC users and ServiceAccounts are not listed here.</p>
       {mayPost(`${accessPath}/add`) && <AddPerson all={all} onDone={again} />}
       {failure && <p role="alert">{failure}</p>}
-      {!answer && !failure && <p class="note">Loading …</p>}
+      {!result && !failure && <p class="note">Loading …</p>}
       <ul class="events">
         {names.map((name) => (
           <Person key={name} name={name} all={good} onDone={again} />

@@ -52,14 +52,14 @@ interface TargetsProps {
 function Targets({ claim, volume, here }: TargetsProps) {
   const { name } = claim.metadata;
   const path = moveTargetsPath(claim);
-  const { answer, failure, again } = usePolled<Prediction>(path, targetsPollMs);
+  const { result, failure, again } = usePolled<Prediction>(path, targetsPollMs);
   const nodes = [...useNodes(true).values()];
   const nodeStates = JSON.stringify(nodes.map((node) => [node.metadata.labels, node.spec, isReady(node)]));
   useEffect(again, [nodeStates, here]);
   const [chosen, setChosen] = useState<string>();
   if (failure) return <span class="note">Failed to check where its volume can move: {failure}</span>;
 
-  const { targets = [], effects = [] } = answer ?? {};
+  const { targets = [], effects = [] } = result ?? {};
   const to = chosen !== undefined && targets.includes(chosen) ? chosen : targets[0];
   const excluded = effects.length > 0 && <span class="note excluded">It cannot move to {effects.join('. Nor to ')}.</span>;
   if (to === undefined) return <>{excluded}</>;

@@ -63,7 +63,7 @@ function BackUp({ volume }: { volume: VolumeReport }) {
 }
 
 function Restore({ volume: { namespace, name: claim, backup } }: { volume: VolumeReport }) {
-  const { answer: key } = usePolled<{ recipient?: string | null }>(backup.last && backupKeyPath);
+  const { result: key } = usePolled<{ recipient?: string | null }>(backup.last && backupKeyPath);
   const may = usePermissions();
   if (!backup.last || !key || !may('create', { group: '', resource: 'persistentvolumes' })) return null;
 

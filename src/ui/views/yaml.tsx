@@ -33,7 +33,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
     if (base !== undefined) return;
     const end = new AbortController();
     request(path, { accept: yamlAccepted, signal: end.signal })
-      .then(async (answer) => setStored(withoutManagers(await answer.text())))
+      .then(async (response) => setStored(withoutManagers(await response.text())))
       .catch((error: Error) => end.signal.aborted || setMessage(error.message));
     return () => end.abort();
   }, [path, resourceVersion, base]);

@@ -2,7 +2,7 @@
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { counted, sinceText } from '../../machinery/values/words.ts';
-import { asksForCertificate, directoryAnnotation, usesDns } from '../../routing/ingress/acme.ts';
+import { directoryAnnotation, requestsCertificate, usesDns } from '../../routing/ingress/acme.ts';
 import type { RoutingProblem } from '../../routing/problems.ts';
 import { type Cause, cause } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
@@ -40,7 +40,7 @@ async function orderCause(
 ): Promise<Cause | undefined> {
   const order = sources.orderOf(secret);
   const missing = `Secret ${secret.slice(secret.indexOf('/') + 1)} has no certificate yet, so clients get a self-signed one`;
-  if (!order && !asksForCertificate(route)) return certManagerCause(route, missing, sources);
+  if (!order && !requestsCertificate(route)) return certManagerCause(route, missing, sources);
 
   if (order?.failure && order.resumesMs) {
     const { reason, lastMs } = order.failure;

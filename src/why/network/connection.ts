@@ -94,13 +94,13 @@ async function throughService(
     return { state: 'refused', why: [why], fixes: ['use one of its ports'] };
   }
   const own = dnsPods(isDnsService(service) ? service : undefined, nodeOf(from, cluster));
-  const answering = own.find(({ ip }) => from.ip !== undefined && familyOf(ip) === familyOf(from.ip));
-  if (answering) {
-    const to: End = { name: `${namespace}/${name}`, ip: answering.ip };
+  const destination = own.find(({ ip }) => from.ip !== undefined && familyOf(ip) === familyOf(from.ip));
+  if (destination) {
+    const to: End = { name: `${namespace}/${name}`, ip: destination.ip };
     const view = { ...cluster, pods: [...cluster.pods, ...own] };
     const verdict = judge(from, to, { protocol: requested.protocol, port: port.port }, view);
     const why = [...verdict.why, `each node serves requests to ${name} locally`];
-    const attempt = { from, ip: answering.ip, port: port.port, protocol: requested.protocol, backends: [] };
+    const attempt = { from, ip: destination.ip, port: port.port, protocol: requested.protocol, backends: [] };
     return confirmed({ ...verdict, why }, attempt, cluster, sources);
   }
   const slices = await slicesOf(namespace, name, sources);

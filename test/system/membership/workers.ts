@@ -67,7 +67,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       (error: Error) => assert.match(error.message, why),
     );
   const requested = async (addresses: string[]) =>
-    (await createCertificateRequest(`peer-${worker}`, addresses, linuxHost())).question;
+    (await createCertificateRequest(`peer-${worker}`, addresses, linuxHost())).body;
 
   /** The role of one peer, as another one sees it. */
   function roleWhen(peer: number, by: number, wanted: (member: MemberView) => boolean): Promise<MemberView> {

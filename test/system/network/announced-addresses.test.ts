@@ -165,7 +165,7 @@ test('neither a former holder nor proxy ARP is a conflict', async () => {
   const former = new AddressAnnouncer({ ...client, pool: new AddressPool(bothFamilies) });
   await former.set(bothFamilies);
   client.run('sh', '-c', 'echo 1 | tee /proc/sys/net/ipv4/conf/eth0/proxy_arp /proc/sys/net/ipv4/conf/eth0/proxy_arp_pvlan');
-  assert.equal([...(await announcer.answeredElsewhere(bothFamilies))], bothFamilies);
+  assert.equal([...(await announcer.claimedElsewhere(bothFamilies))], bothFamilies);
   await announcer.set(bothFamilies, bothFamilies);
   assert.equal([conflicts(), proxied(node)], [[], bothFamilies]);
   await Promise.all([announcer.set([]), former.set([])]);

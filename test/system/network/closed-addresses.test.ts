@@ -148,7 +148,7 @@ test('a pulled cable is reported, and the addresses answer again when it is back
   await announcer.repair();
   await check();
   assert.equal(obstaclesAt(ownNode, ips.service), { downDevice: 'eth1' });
-  assert.equal([...(await announcer.answeredElsewhere(['10.97.0.9']))], ['10.97.0.9'], 'it takes nothing over meanwhile');
+  assert.equal([...(await announcer.claimedElsewhere(['10.97.0.9']))], ['10.97.0.9'], 'it takes nothing over meanwhile');
 
   client.run('ip', 'link', 'set', 'eth1', 'up');
   await announcer.repair();

@@ -109,7 +109,7 @@ function stateOf(world: World): HaproxyState {
   const classes = [{ metadata: { name: 'kontiki', annotations }, spec: { controller: ingressController } }];
   const encoded = (data: object) => Object.fromEntries(Object.entries(data).map(([key, text]) => [key, btoa(text)]));
   const { routing } = nodeRouting({
-    ...{ classes, servedClasses: classes, ingresses, answersChallenges: false },
+    ...{ classes, servedClasses: classes, ingresses, solvesChallenges: false },
     referred: { traefik: { routes: ingressRoutes, middlewares, options: [] } },
     view: {
       ...(world.gateways ?? view([], {})),

@@ -191,12 +191,12 @@ test('one node answers for a pool address; when another takes it over, the neigh
   for (const ip of ips) assert.is(holder(ip), macOf(one!));
 
   const probed = [...ips, '10.99.0.201', 'fd99::201'];
-  assert.equal([...(await second.answeredElsewhere(probed))], ips);
-  assert.equal([...(await first.answeredElsewhere(probed))], [], 'its own answers do not count');
+  assert.equal([...(await second.claimedElsewhere(probed))], ips);
+  assert.equal([...(await first.claimedElsewhere(probed))], [], 'its own answers do not count');
 
   await second.set(ips);
   for (const ip of ips) assert.is(holder(ip), macOf(two!), 'nobody has asked');
-  assert.equal([...(await first.answeredElsewhere(probed))], ips, 'it finds the conflict');
+  assert.equal([...(await first.claimedElsewhere(probed))], ips, 'it finds the conflict');
   await first.repeat(ips);
   for (const ip of ips) assert.is(holder(ip), macOf(one!));
   // A restarted agent knows what its predecessor announced.

@@ -544,7 +544,7 @@ test('tables and metadata cut out of stored bytes are what encoding the object w
     await sendList(exchange as unknown as Exchange, {
       form,
       resolved: target.resolved,
-      answer: await registry.list(target, {}),
+      result: await registry.list(target, {}),
       nowMs: 0,
       turns: registry.context.turns,
     });

@@ -60,7 +60,7 @@ test('reads that wait are bounded, and so are the rounds that confirm them', () 
     return rounds.open(1);
   });
   assert.equal(opened, [true, true, true, true, false, false]);
-  rounds.answered('b', 1);
+  rounds.acknowledged('b', 1);
   const members = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] };
   assert.equal(rounds.takeConfirmed(members, 'a'), [{ id: 0, index: 1 }]);
   assert.ok(rounds.open(1), 'those that gathered go together');

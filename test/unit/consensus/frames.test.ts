@@ -37,7 +37,7 @@ const samples: WireMessage[] = [
   { kind: 'request', id: 3, request: { type: 'change', change: { type: 'promote', peer: 'x' } } },
   { kind: 'request', id: 3, request: { type: 'change', change: { type: 'set', voters: ['x', 'y'], learners: [] } } },
   { kind: 'request', id: 4, request: { type: 'transfer', to: 'c' } },
-  { kind: 'answer', id: 4, index: 12 },
+  { kind: 'response', id: 4, index: 12 },
   { kind: 'refusal', id: 4, code: 'Busy', text: 'later' },
   { kind: 'snapshotItem', transfer: 6, sequence: 0, item: { type: 'begin', term: 3, meta: { index: 4, term: 3, membership } } },
   { kind: 'snapshotItem', transfer: 6, sequence: 1, item: { type: 'chunk', data: bytes(1, 2) } },

@@ -103,13 +103,13 @@ test('a delayed answer to an earlier round confirms no later read', () => {
   const reads = new ReadRounds();
   reads.add(1);
   reads.open(5);
-  reads.answered('b', 1);
+  reads.acknowledged('b', 1);
   assert.equal(reads.takeConfirmed(membership, 'a'), [{ id: 1, index: 5 }]);
   reads.add(2);
   reads.open(7);
-  reads.answered('c', 1);
+  reads.acknowledged('c', 1);
   assert.equal(reads.takeConfirmed(membership, 'a'), []);
-  reads.answered('c', 2);
+  reads.acknowledged('c', 2);
   assert.equal(reads.takeConfirmed(membership, 'a'), [{ id: 2, index: 7 }]);
 });
 

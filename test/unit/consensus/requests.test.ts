@@ -67,7 +67,7 @@ test('a request to the leader over a broken connection is resent over the next o
   disconnect('a');
   await requestTimes(3);
   assert.is(await write, 'ProposalUnknown', 'it may have arrived');
-  report('a', { kind: 'answer', id: requested()[2]!, index: 5 });
+  report('a', { kind: 'response', id: requested()[2]!, index: 5 });
   assert.is(await read, 5);
   await node.stop();
 });

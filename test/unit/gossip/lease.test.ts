@@ -19,7 +19,7 @@ function pair() {
     confirming: [] as (() => void)[],
     slow: false,
     isKnown: true,
-    isAnswered: false,
+    getsResponses: false,
     /** When voters last heard from the leader of an earlier term. */
     formerLeaderAtMs: {} as Record<string, number>,
   };
@@ -47,7 +47,7 @@ function pair() {
       },
       isDead: (peer) => peer === 'b' && world.dead,
       heartbeatMs: () => 500,
-      isAnswered: () => world.isAnswered,
+      getsResponses: () => world.getsResponses,
       formerLeaderAtMs: (peer, term) => (term === world.term ? world.formerLeaderAtMs[peer] : undefined),
       clock,
       leaseClock,
@@ -124,7 +124,7 @@ test('a confirmation is given up when no answer comes, and leaves no timer behin
 test('peers whose heartbeats are answered share a round, and get their grants with the answer', async () => {
   const { clock, world, a, b, end } = pair();
   await clock.advance(400);
-  world.isAnswered = true;
+  world.getsResponses = true;
   await clock.advance(200);
   const respond = async () => {
     await a.grantGathered();
@@ -150,7 +150,7 @@ test('an answered peer whose request is late waits for the shared round, unless 
   ] as const) {
     const { clock, world, b, end } = pair();
     await clock.advance(1_100);
-    Object.assign(world, { isAnswered: true, network: false });
+    Object.assign(world, { getsResponses: true, network: false });
     await clock.advance(awayMs);
     world.network = true;
     await clock.advance(400);

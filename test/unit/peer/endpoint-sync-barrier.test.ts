@@ -9,14 +9,14 @@ import { test } from '../../support/uvu.ts';
 const everybody = (_one: string, _other: string) => true;
 
 /** Each node reaches a revision at its given time. */
-function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor: (id: string) => string[] = () => []) {
+function nodes(reachesMs: Record<string, number>, hears = everybody, represented: (id: string) => string[] = () => []) {
   const clock = new ManualClock();
   const world = { dead: new Set<string>(), lost: 0 };
   const all = new Map<string, EndpointSyncBarrier>();
   for (const id of Object.keys(reachesMs)) {
     const syncBarrier = new EndpointSyncBarrier({
       living: () => Object.keys(reachesMs).filter((other) => other !== id && !world.dead.has(other) && hears(id, other)),
-      answersFor: () => answersFor(id),
+      represented: () => represented(id),
       send(to, frame) {
         if (world.lost > 0) world.lost -= 1;
         else all.get(to)?.receive(id, frame);
@@ -67,7 +67,7 @@ test('however many pods terminate, each node has one request in flight, for the 
   const requested: number[] = [];
   const syncBarrier = new EndpointSyncBarrier({
     living: () => ['b'],
-    answersFor: () => [],
+    represented: () => [],
     send(_to, frame) {
       requested.push(Buffer.from(frame).readDoubleBE(5));
       const response = Buffer.from([4, ...Buffer.from(frame).subarray(1, 5)]);

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { answeredFor, knownAmong, linksAmong, meshMax, servingApi } from '../../../src/records/links.ts';
+import { knownAmong, linksAmong, meshMax, representedBy, servingApi } from '../../../src/records/links.ts';
 import { test } from '../../support/uvu.ts';
 
 const cluster = (workers: number) => [
@@ -32,15 +32,15 @@ test('each living worker of a large cluster has one member that answers for it',
   const members = [...holders, ...cluster(200).filter(({ log }) => log === 'none')];
   const workers = members.slice(3).map(({ id }) => id);
   const shares = (dead: string) =>
-    ['a', 'b', 'c'].map((id) => (id === dead ? [] : answeredFor(id, members, (other) => other !== dead)));
+    ['a', 'b', 'c'].map((id) => (id === dead ? [] : representedBy(id, members, (other) => other !== dead)));
   for (const dead of ['nobody', 'b']) assert.equal(shares(dead).flat().sort(), workers.toSorted());
   assert.ok(shares('nobody').every((share) => share.length > 30));
   assert.equal(
-    answeredFor('worker-1', members, () => true),
+    representedBy('worker-1', members, () => true),
     [],
   );
   assert.equal(
-    answeredFor('a', members.slice(0, 10), () => true),
+    representedBy('a', members.slice(0, 10), () => true),
     [],
   );
 });

@@ -23,7 +23,7 @@ export function routingOfNode(objects: readonly KubeObject[], service: GatewayVi
   const middlewares = read('Middleware');
 
   return nodeRouting({
-    ...{ classes, servedClasses: classes, ingresses: ofKind('Ingress'), answersChallenges: false },
+    ...{ classes, servedClasses: classes, ingresses: ofKind('Ingress'), solvesChallenges: false },
     referred: {
       traefik: {
         routes: read('IngressRoute'),

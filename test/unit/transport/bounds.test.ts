@@ -91,7 +91,7 @@ test('sixteen requests are served at a time, and the next one is rejected at onc
     const request = () => errorCodeOf(b!.requestFromMember(a!.id, Buffer.from('?'), never));
     const first = Array.from({ length: 16 }, request);
     await full.promise;
-    assert.is(await request(), 'AskFailed');
+    assert.is(await request(), 'RequestFailed');
     held.resolve();
     assert.equal(new Set(await Promise.all(first)), new Set(['resolved']));
     assert.is(await request(), 'resolved');

@@ -82,7 +82,7 @@ test('a clone cannot send a request, and knows why before that fails', async () 
 test('a clone that a member dials is refused too', async () => {
   const { identity, member, original } = await linkedPair();
   const clone = await start(identity, '127.0.0.3');
-  assert.is(await errorCodeOf(member.request(clone.addresses()[0]!, request, never)), 'AskFailed');
+  assert.is(await errorCodeOf(member.request(clone.addresses()[0]!, request, never)), 'RequestFailed');
   assert.is(await clone.refused, '127.0.0.2');
   assert.equal(original.cloneSighting(), { ip: '127.0.0.2', cloneIp: '127.0.0.3' });
 });

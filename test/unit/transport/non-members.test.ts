@@ -24,13 +24,17 @@ test('a non-member may send requests, and is answered by a peer that it knows on
 test('a question that cannot be answered is an error for the one who asks', async () => {
   await withNonMember(async ([a], nonMember) => {
     const address = a!.addresses()[0]!;
-    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'AskFailed', 'nobody answers there');
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'RequestFailed', 'nobody answers there');
     a!.onRequest(async () => {
       throw new Error('no idea');
     });
-    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'AskFailed');
-    assert.is(await errorCodeOf(nonMember.request(address, Buffer.alloc(70_000), never)), 'AskFailed', 'too long');
-    assert.is(await errorCodeOf(nonMember.request('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never)), 'AskFailed', 'nobody there');
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'RequestFailed');
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.alloc(70_000), never)), 'RequestFailed', 'too long');
+    assert.is(
+      await errorCodeOf(nonMember.request('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never)),
+      'RequestFailed',
+      'nobody there',
+    );
   });
 });
 

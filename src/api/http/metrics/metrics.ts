@@ -86,7 +86,7 @@ export function countRequest(requested: MeteredRequest): Counted {
   return {
     end(code, seconds = 0, waitedSeconds = 0) {
       const counted = series.of(labels);
-      counted.answered(code);
+      counted.responded(code);
       if (close) return close();
       inFlight[kind]--;
       counted.whole.observe(seconds);

@@ -48,7 +48,7 @@ export class Series {
     };
   }
 
-  answered(code: number): void {
+  responded(code: number): void {
     this.codes.set(code, (this.codes.get(code) ?? 0) + 1);
   }
 }

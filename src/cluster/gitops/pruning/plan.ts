@@ -5,7 +5,6 @@ import type { PendingReason } from '../../../rpc/messages/gitops.ts';
 import { type DroppedObject, isRepository, keyOf, nameOf, type ObjectName, type PruneRisk } from '../applied-sources.ts';
 import { hasOtherOwner, isBuiltIn, ownedBy, ownedSpec } from '../field-owners.ts';
 import {
-  asksForConfirmation,
   crdType,
   deletesClaims,
   holdsData,
@@ -13,6 +12,7 @@ import {
   isDerived,
   isKept,
   isVolatile,
+  needsConfirmation,
   objectName,
   settingsType,
   typeOf,
@@ -195,7 +195,7 @@ function holdOn(action: Action, all: readonly Decision[], sources: readonly Sour
   if (source.differs) return 'differs';
   if (source.hasUnknownSkipped) return 'unknown-skipped';
   if (object.isCreated === undefined) return 'unknown';
-  if (asksForConfirmation(live)) return 'annotation';
+  if (needsConfirmation(live)) return 'annotation';
 
   const isDirectoryEmpty =
     !isRepository(source.id) && sources.every(({ id, objects }) => isRepository(id) || objects.length === 0);

@@ -31,8 +31,8 @@ interface SearchDeps {
 }
 
 /** The current control-plane nodes. Undefined unless a stranger proves that it speaks for this node's cluster. */
-export async function queryStrangers(asking: SearchDeps, strangers: readonly Stranger[]): Promise<Member[] | undefined> {
-  const { identity, sendRequest, host, logger } = asking;
+export async function queryStrangers(deps: SearchDeps, strangers: readonly Stranger[]): Promise<Member[] | undefined> {
+  const { identity, sendRequest, host, logger } = deps;
   const { caPublicKey } = identity;
   if (caPublicKey === undefined || strangers.length === 0) return undefined;
 

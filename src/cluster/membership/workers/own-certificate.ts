@@ -37,8 +37,8 @@ export function keepOwnCertificate(options: OwnCertificateOptions): RepeatingTas
       const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);
       // After the clock was set back, it may not be valid yet.
       if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
-      const { key, question } = await createCertificateRequest(nodeName, addresses, { keys });
-      const signed = await relay.call('POST /cluster/certificate', question, signal);
+      const { key, body } = await createCertificateRequest(nodeName, addresses, { keys });
+      const signed = await relay.call('POST /cluster/certificate', body, signal);
       onTls({ ...signed, key });
       held = { ca: signed.ca, sinceMs: clock.wallMs() };
       logger.info({}, 'obtained a new kubelet serving certificate');

@@ -34,13 +34,13 @@ type Detached = Extract<ExecutorReply, { kind: 'detached' }>;
 
 interface Job {
   request: RunRequest | DetachRequest;
-  answer: PromiseWithResolvers<Ended | Detached>;
+  outcome: PromiseWithResolvers<Ended | Detached>;
   /** Known once the command runs. */
   pid?: number;
   state: 'waiting' | 'running' | 'done';
 }
 
-const newJob = (request: Job['request']): Job => ({ request, answer: Promise.withResolvers(), state: 'waiting' });
+const newJob = (request: Job['request']): Job => ({ request, outcome: Promise.withResolvers(), state: 'waiting' });
 
 /** A command that runs longer is killed with its process group. */
 const timeoutMsDefault = 60_000;
@@ -224,7 +224,7 @@ export class ExecutorClient implements Executor {
       });
     }
     this.#pump();
-    return job.answer.promise;
+    return job.outcome.promise;
   }
 
   #pump(): void {
@@ -276,14 +276,14 @@ export class ExecutorClient implements Executor {
       this.#settle(job, new HostError('CommandFailed', `${command}: ${why}`, { command, args, why }));
     } else {
       job.state = 'done';
-      job.answer.resolve(message);
+      job.outcome.resolve(message);
     }
     this.#pump();
   }
 
   #settle(job: Job, error: unknown): void {
     job.state = 'done';
-    job.answer.reject(error);
+    job.outcome.reject(error);
   }
 
   #lost(child: ChildProcess, why: string): void {

@@ -31,7 +31,7 @@ my ($reads, $writes) = ('', '');
 my @waiting;            # Clients whose peer is not chosen yet.
 my @connecting;         # The latest connections to peers, each with the time by which it must stand.
 my $round;              # When the peers were asked, and when the first was ready.
-my $answered = -1;      # When the last round ended.
+my $round_ended = -1;      # When the last round ended.
 my $turn = 0;
 
 sub now { return (POSIX::times())[0] / 100; }
@@ -128,7 +128,7 @@ sub pass_on {
   finish($to) if $to->{unsent} eq '';
 }
 
-sub ask_peers {
+sub check_peers {
   $round = { began => now() };
   for my $peer (@peers) {
     $peer->{is_ready} = 0;
@@ -140,15 +140,15 @@ sub ask_peers {
   }
 }
 
-sub take_answer {
+sub take_response {
   my ($id) = @_;
   my $check = $check{$id};
-  my $got = sysread $check->{socket}, my $answer, 4096;
+  my $got = sysread $check->{socket}, my $response, 4096;
   return if !defined $got && $! == EAGAIN;
   delete $check{$id};
   vec($reads, $id, 1) = 0;
   close $check->{socket};
-  return if !$got || $answer !~ m{^HTTP/1\.\d 200 };
+  return if !$got || $response !~ m{^HTTP/1\.\d 200 };
   $check->{peer}{is_ready} = 1;
   $round->{first} //= now();
 }
@@ -172,7 +172,7 @@ sub choose {
 
 sub end_round {
   for my $id (keys %check) { vec($reads, $id, 1) = 0; close delete($check{$id})->{socket} }
-  ($round, $answered) = (undef, now());
+  ($round, $round_ended) = (undef, now());
   join_peer($_, '', choose()) for splice @waiting;
 }
 
@@ -182,9 +182,9 @@ sub accept_client {
   prepare($client);
   $client = { socket => $client, unsent => '', id => fileno $client };
   return join_peer($client, '', $peers[$listener->{number} - 1]) if $listener->{number} > 0;
-  return join_peer($client, '', choose()) if !$round && now() - $answered < $fresh;
+  return join_peer($client, '', choose()) if !$round && now() - $round_ended < $fresh;
   push @waiting, $client;
-  ask_peers() if !$round;
+  check_peers() if !$round;
 }
 
 $SIG{PIPE} = 'IGNORE';
@@ -206,7 +206,7 @@ for (;;) {
   $bits = unpack 'b*', $readable;
   for (my $id = index $bits, '1'; $id >= 0; $id = index $bits, '1', $id + 1) {
     if ($stream{$id}) { pass_on($stream{$id}) }
-    elsif ($check{$id}) { take_answer($id) }
+    elsif ($check{$id}) { take_response($id) }
     elsif ($listener{$id}) { accept_client($listener{$id}) }
     elsif ($id == 0) { exit }
   }

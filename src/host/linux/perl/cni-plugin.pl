@@ -36,8 +36,8 @@ sub encoded { my ($text) = @_; $text =~ s/([^\w.-])/sprintf('%%%02X', ord $1)/ge
 my $query = join '&', 'netns=' . encoded($ENV{CNI_NETNS} // ''), 'device=' . encoded($ENV{CNI_IFNAME} // 'eth0');
 my $request = "POST /pod-network/" . encoded($uid) . "?$query HTTP/1.0\r\nHost: agent\r\nContent-Length: 0\r\n\r\n";
 send($socket, $request, 0) == length $request or fail("send: $!");
-my $answer = do { local $/; <$socket> } // '';
-my ($head, $body) = split /\r\n\r\n/, $answer, 2;
+my $response = do { local $/; <$socket> } // '';
+my ($head, $body) = split /\r\n\r\n/, $response, 2;
 fail('the Kontiki agent closed the connection') unless defined $body;
 if ($head !~ m{^HTTP/1\.\d 200 }) {
   my ($why) = $body =~ /"message"\s*:\s*"((?:[^"\\]|\\.)*)"/;

@@ -38,7 +38,7 @@ sub opened {
   return $handle;
 }
 
-sub ask {
+sub control {
   my ($handle, $name, $request) = @_;
   ioctl($handle, $ioctl{$name}, $request) or die "$name: $!\n";
   return $request;
@@ -47,9 +47,9 @@ sub ask {
 # Type, size and free bytes of the file system.
 sub disk_of {
   my ($path) = @_;
-  my $answer = "\0" x 120;
-  syscall($statfs + 0, $path, $answer) == 0 or die "$path: $!\n";
-  my ($type, $block, $blocks, undef, $available) = unpack('Q5', $answer);
+  my $output = "\0" x 120;
+  syscall($statfs + 0, $path, $output) == 0 or die "$path: $!\n";
+  my ($type, $block, $blocks, undef, $available) = unpack('Q5', $output);
   return ($type, $blocks * $block, $available * $block);
 }
 
@@ -60,7 +60,7 @@ sub has_space {
   return $free - $bytes >= $size / 10;
 }
 
-sub flags_of { return unpack('L', ask($_[0], 'get_flags', pack('Q', 0))) }
+sub flags_of { return unpack('L', control($_[0], 'get_flags', pack('Q', 0))) }
 
 # btrfs refuses NOCOW while a compression flag is set, even if the same call clears that flag.
 sub set_nocow {
@@ -68,7 +68,7 @@ sub set_nocow {
   my $flags = flags_of($handle);
   return if ($flags & $nocow) == $wanted;
   my $plain = $flags & ~($nocow | $compression);
-  ask($handle, 'set_flags', pack('Q', $_)) for $plain, $plain | $wanted;
+  control($handle, 'set_flags', pack('Q', $_)) for $plain, $plain | $wanted;
 }
 
 # Calls `$each` with offset, length and flags of each extent.
@@ -112,20 +112,20 @@ sub allocate {
 sub predates_snapshot {
   my ($handle) = @_;
   my ($root_tree, $root_item, $first_inode, $any) = (1, 132, 256, ~0);
-  my $subvolume = unpack('Q', ask($handle, 'subvolume', pack('QQ x4080', 0, $first_inode)));
+  my $subvolume = unpack('Q', control($handle, 'subvolume', pack('QQ x4080', 0, $first_inode)));
   my $search = pack('Q7 L3 x4028', $root_tree, $subvolume, $subvolume, 0, $any, 0, $any, $root_item, $root_item, 1);
   # Search key, result header, then the offset of last_snapshot in struct btrfs_root_item.
-  my $last_snapshot = unpack('x104 x32 x200 Q<', ask($handle, 'tree_search', $search));
-  return $last_snapshot >= unpack('L', ask($handle, 'generation', pack('Q', 0)));
+  my $last_snapshot = unpack('x104 x32 x200 Q<', control($handle, 'tree_search', $search));
+  return $last_snapshot >= unpack('L', control($handle, 'generation', pack('Q', 0)));
 }
 
 # Metadata cannot grow on a full disk, so only what its block groups have left counts.
 sub lacks_metadata_space {
   my ($handle) = @_;
   my ($slots, $metadata, $global_reserve, $free) = (16, 4, 1 << 49, 0);
-  my $answer = ask($handle, 'space_info', pack('QQ', $slots, 0) . "\0" x (24 * $slots));
-  for my $index (0 .. unpack('x8 Q', $answer) - 1) {
-    my ($flags, $total, $used) = unpack('QQQ', substr($answer, 16 + 24 * $index, 24));
+  my $output = control($handle, 'space_info', pack('QQ', $slots, 0) . "\0" x (24 * $slots));
+  for my $index (0 .. unpack('x8 Q', $output) - 1) {
+    my ($flags, $total, $used) = unpack('QQQ', substr($output, 16 + 24 * $index, 24));
     $free += $total - $used if $flags & $metadata;
     $free -= $total if $flags & $global_reserve;
   }

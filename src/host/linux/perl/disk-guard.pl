@@ -39,9 +39,9 @@ my $space_program = do { local (@ARGV, $/) = $option{space_program}; <> } // die
 # The block size, and all, the free and the available blocks. Empty if the path is gone.
 sub blocks_of {
   my ($path) = @_;
-  my $answer = "\0" x 120;
-  syscall($option{statfs} + 0, $path, $answer) == 0 or return;
-  return unpack('x8 Q4', $answer);
+  my $output = "\0" x 120;
+  syscall($option{statfs} + 0, $path, $output) == 0 or return;
+  return unpack('x8 Q4', $output);
 }
 
 sub free_bytes {
@@ -87,8 +87,8 @@ sub is_paused { -d "$paused/$_[0]" }
 sub needs_free_space {
   my ($name) = @_;
   my $file = -e "$option{replicas}/$name" ? "$option{replicas}/$name" : "$volumes/$name";
-  open(my $answer, '-|', 'perl', @option{qw(cow_program statfs fallocate)}, 'inspect', $file) or return 1;
-  return (<$answer> // '') ne 'none';
+  open(my $output, '-|', 'perl', @option{qw(cow_program statfs fallocate)}, 'inspect', $file) or return 1;
+  return (<$output> // '') ne 'none';
 }
 
 sub pause {

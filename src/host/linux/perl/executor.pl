@@ -190,7 +190,7 @@ sub in_namespaces {
   return $why;
 }
 
-sub answer_at_once {
+sub respond_at_once {
   my ($id, $why) = @_;
   reply('ended', $id, $why eq '' ? 0 : 1, 0, 0, '', $why);
 }
@@ -207,7 +207,7 @@ sub make_namespaces {
     }
     return '';
   };
-  answer_at_once($id, in_namespaces($setns + 0, sub { syscall($unshare + 0, $flags + 0) == 0 }, $bind));
+  respond_at_once($id, in_namespaces($setns + 0, sub { syscall($unshare + 0, $flags + 0) == 0 }, $bind));
 }
 
 # +netlink SETNS [FILE]: sends the input's rtnetlink(7) messages, in this network namespace or FILE's, until the kernel rejects one.
@@ -221,20 +221,20 @@ sub send_netlink {
 
   for (my $at = 1; $why eq '' && length $messages; $at++) {
     my $message = substr($messages, 0, unpack('L', $messages), '');
-    defined send($socket, $message, 0) and defined recv($socket, my $answer, 65536, 0) or return answer_at_once($id, "netlink: $!");
-    my (undef, $type, undef, undef, undef, $error) = unpack 'LSSLLl', $answer;
+    defined send($socket, $message, 0) and defined recv($socket, my $response, 65536, 0) or return respond_at_once($id, "netlink: $!");
+    my (undef, $type, undef, undef, undef, $error) = unpack 'LSSLLl', $response;
     next if $type == $NLMSG_ERROR && $error == 0;    # An acknowledgement.
     $! = -$error;
     $why = "message $at: $!";
   }
-  answer_at_once($id, $why);
+  respond_at_once($id, $why);
 }
 
 # +sockets: lists listening TCP and UDP sockets, one per line: PROTOCOL PORT ADDRESS, the address in hex.
 sub list_sockets {
   my ($id) = @_;
   my $found = '';
-  socket(my $socket, $AF_NETLINK, $SOCK_RAW, $NETLINK_SOCK_DIAG) or return answer_at_once($id, "socket: $!");
+  socket(my $socket, $AF_NETLINK, $SOCK_RAW, $NETLINK_SOCK_DIAG) or return respond_at_once($id, "socket: $!");
 
   my @tcp = ($IPPROTO_TCP, $TCP_LISTEN);
   my @udp = ($IPPROTO_UDP, $TCP_CLOSE);    # The state of an unconnected socket.
@@ -242,16 +242,16 @@ sub list_sockets {
     my ($family, $protocol, $state) = @$query;
     # struct nlmsghdr and struct inet_diag_req_v2.
     my $request = pack('LSSLL C4 L x48', 72, $SOCK_DIAG_BY_FAMILY, $NLM_F_REQUEST | $NLM_F_DUMP, 0, 0, $family, $protocol, 0, 0, 1 << $state);
-    defined send($socket, $request, 0) or return answer_at_once($id, "netlink: $!");
+    defined send($socket, $request, 0) or return respond_at_once($id, "netlink: $!");
 
     for (my $done = 0; !$done;) {
-      defined recv($socket, my $answer, 65536, 0) or return answer_at_once($id, "netlink: $!");
-      while (length $answer) {
-        my ($length, $type) = unpack 'LS', $answer;
-        my $message = substr($answer, 0, ($length + 3) & ~3, '');
+      defined recv($socket, my $response, 65536, 0) or return respond_at_once($id, "netlink: $!");
+      while (length $response) {
+        my ($length, $type) = unpack 'LS', $response;
+        my $message = substr($response, 0, ($length + 3) & ~3, '');
         if ($type == $NLMSG_ERROR) {
           $! = -unpack 'x16 l', $message;
-          return answer_at_once($id, "netlink: $!");
+          return respond_at_once($id, "netlink: $!");
         }
         $done ||= $type == $NLMSG_DONE;
         next if $type != $SOCK_DIAG_BY_FAMILY;
@@ -276,18 +276,18 @@ sub set_sysctls {
     }
     return '';
   };
-  answer_at_once($id, in_namespaces($setns + 0, $enter, $write));
+  respond_at_once($id, in_namespaces($setns + 0, $enter, $write));
 }
 
 # +take SECONDS PIPE: reads the byte from a writer blocked on a named pipe, and removes the pipe.
 sub read_fifo {
   my ($id, undef, $seconds, $pipe) = @_;
-  sysopen(my $handle, $pipe, $O_NONBLOCK) or return answer_at_once($id, "$pipe: $!");
+  sysopen(my $handle, $pipe, $O_NONBLOCK) or return respond_at_once($id, "$pipe: $!");
   my $end = sub {
     my ($why) = @_;
     delete $timers{"take $id"};
     forget($handle);
-    answer_at_once($id, $why);
+    respond_at_once($id, $why);
   };
   $readers{ fileno $handle } = [
     $handle,
@@ -306,7 +306,7 @@ sub write_fifo {
   my ($id, undef, $pipe) = @_;
   my $handle;
   my $done = sysopen($handle, $pipe, $O_WRONLY | $O_NONBLOCK) && unlink($pipe) && syswrite($handle, "\0");
-  answer_at_once($id, $done ? '' : "$pipe: $!");
+  respond_at_once($id, $done ? '' : "$pipe: $!");
 }
 
 # +network SETNS FILE COMMAND ARGUMENT…: enters FILE's network namespace. Returns the command to run there.
@@ -445,7 +445,7 @@ sub detach_command {
 
   $jobs{$id} = { pid => $pid, line => '', handles => [$line] };
   $readers{ fileno $line } = [$line, \&read_line, $id];
-  $timers{"line $id"} = [now() + $line_timeout, \&answer_line, $id];
+  $timers{"line $id"} = [now() + $line_timeout, \&respond_with_line, $id];
 }
 
 sub read_line {
@@ -453,10 +453,10 @@ sub read_line {
   my $job = $jobs{$id};
   my $count = sysread($handle, $job->{line}, $line_max - length $job->{line}, length $job->{line});
   return if !defined $count && is_interrupted();
-  answer_line($id) if !$count || $job->{line} =~ /\n/ || length $job->{line} == $line_max;
+  respond_with_line($id) if !$count || $job->{line} =~ /\n/ || length $job->{line} == $line_max;
 }
 
-sub answer_line {
+sub respond_with_line {
   my ($id) = @_;
   my $job = delete $jobs{$id};
   delete $timers{"line $id"};

@@ -53,16 +53,16 @@ sub sync_handle { syscall($fsync, fileno $_[0]) == 0 or fail() }
 
 sub stat_path {
   my ($path, $flags) = @_;
-  my $answer = "\0" x 256;
-  syscall($statx, $AT_FDCWD, $path, $flags + 0, $STATX_ALL, $answer) == 0 or fail();
-  return $answer;
+  my $output = "\0" x 256;
+  syscall($statx, $AT_FDCWD, $path, $flags + 0, $STATX_ALL, $output) == 0 or fail();
+  return $output;
 }
 
 sub stat_file_system {
   my ($path) = @_;
-  my $answer = "\0" x 120;
-  syscall($statfs, $path, $answer) == 0 or fail();
-  return $answer;
+  my $output = "\0" x 120;
+  syscall($statfs, $path, $output) == 0 or fail();
+  return $output;
 }
 
 sub list_names {
@@ -177,7 +177,7 @@ sub follow_link {
   return;
 }
 
-sub answer {
+sub handle_request {
   my ($route, $call, @arguments) = @_;
   my $followed = follow_link($route);
   return ('link', $followed) if defined $followed;
@@ -198,5 +198,5 @@ reply('ready');
 while (read(STDIN, my $header, 4) == 4) {
   my $size = unpack 'N', $header;
   read(STDIN, my $request, $size) == $size or last;
-  reply(answer(unpack '(N/a*)*', $request));
+  reply(handle_request(unpack '(N/a*)*', $request));
 }

@@ -48,23 +48,23 @@ sub now { return (split ' ', first_line('/proc/uptime'))[0]; }
 # Remaining lease in seconds from the time of the request; undefined on timeout.
 sub remaining {
   my ($until) = @_;
-  my $answer;
+  my $response;
   eval {
     # The listen backlog may be full.
     local $SIG{ALRM} = sub { die "late\n" };
     alarm $timeout;
     # The daemon closes the connection when it exits or times out.
-    $answer = answer_of($connection, $until) if $connection;
-    if (!defined $answer && now() < $until) {
+    $response = response_of($connection, $until) if $connection;
+    if (!defined $response && now() < $until) {
       $connection = connected() or $was_gone = 1;
-      $answer = answer_of($connection, $until) if $connection;
+      $response = response_of($connection, $until) if $connection;
     }
     alarm 0;
   };
   alarm 0;
   # A late reply must not be mistaken for the next one.
-  $connection = undef if !defined $answer;
-  return defined $answer ? $answer / 1000 : undef;
+  $connection = undef if !defined $response;
+  return defined $response ? $response / 1000 : undef;
 }
 
 sub connected {
@@ -72,7 +72,7 @@ sub connected {
   return connect($new, pack('SZ*', $AF_UNIX, $socket)) ? $new : undef;
 }
 
-sub answer_of {
+sub response_of {
   my ($daemon, $until) = @_;
   local $SIG{PIPE} = 'IGNORE';
   defined syswrite($daemon, "GET /lease HTTP/1.1\r\nHost: kontiki\r\n\r\n") or return;

@@ -23,7 +23,7 @@ my $ND_OPT_TARGET_LINKADDR = 2;
 
 my $rounds = 3;
 my $announce_interval = 0.1;        # Seconds.
-my $answer_timeout = 0.08;          # Seconds, in each round.
+my $reply_timeout = 0.08;          # Seconds, in each round.
 my $probe_timeout = 0.2;            # The same for probes, which also ask slow devices.
 my $packets_max = 10_000;           # Read in each round.
 my $ndp_hop_limit = 255;            # Receivers drop messages with any other.
@@ -85,14 +85,14 @@ sub parse_advertisement { length $_[0] >= 32 && ord($_[0]) == $ND_NEIGHBOR_ADVER
 sub parse_arp_claim { length $_[0] >= 42 && unpack('x20 n', $_[0]) == $ARPOP_REPLY ? parse_arp($_[0]) : () }
 
 sub parse_ndp_claim {
-  my @answer = parse_advertisement($_[0]) or return;
+  my @reply = parse_advertisement($_[0]) or return;
   my $flags = $override_flag | $solicited_flag;
-  return (unpack('x4 N', $_[0]) & $flags) == $flags ? @answer : ();
+  return (unpack('x4 N', $_[0]) & $flags) == $flags ? @reply : ();
 }
 
-# Prints the answers of one round, and removes their addresses from $unanswered.
-sub print_answers {
-  my ($socket, $parse, $seconds_left, $unanswered) = @_;
+# Prints the answers of one round, and removes their addresses from $pending.
+sub print_replies {
+  my ($socket, $parse, $seconds_left, $pending) = @_;
 
   for (1 .. $packets_max) {
     vec(my $readable = '', fileno($socket), 1) = 1;
@@ -101,10 +101,10 @@ sub print_answers {
 
     recv($socket, my $packet, 1500, 0) // die "recv: $!\n";
     my ($target, $responder) = $parse->($packet) or next;
-    next if $responder eq $mac || !$unanswered->{$target};
+    next if $responder eq $mac || !$pending->{$target};
 
-    print delete $unanswered->{$target}, ' ', join(':', unpack('(H2)6', $responder)), "\n";
-    return if !%$unanswered;
+    print delete $pending->{$target}, ' ', join(':', unpack('(H2)6', $responder)), "\n";
+    return if !%$pending;
   }
 }
 
@@ -122,12 +122,12 @@ sub announce {
   }
 }
 
-sub resolve { ask(\&parse_arp, \&parse_advertisement, $answer_timeout, @_) }
-sub probe { ask(\&parse_arp_claim, \&parse_ndp_claim, $probe_timeout, '0.0.0.0', @_) }
+sub resolve { solicit(\&parse_arp, \&parse_advertisement, $reply_timeout, @_) }
+sub probe { solicit(\&parse_arp_claim, \&parse_ndp_claim, $probe_timeout, '0.0.0.0', @_) }
 
-sub ask {
+sub solicit {
   my ($parse_arp, $parse_ndp, $timeout, $own, @ips) = @_;
-  my %unanswered = map { (pack_ip($_), $_) } @ips;
+  my %pending = map { (pack_ip($_), $_) } @ips;
   my $is_ipv6 = is_ipv6($ips[0]);
 
   my $socket = $is_ipv6 ? ndp_socket() : arp_socket();
@@ -135,12 +135,12 @@ sub ask {
   else { bind($socket, $broadcast) or die "bind: $!\n" }
 
   for (1 .. $rounds) {
-    for my $target (keys %unanswered) {
+    for my $target (keys %pending) {
       if ($is_ipv6) { send_solicitation($socket, $target) }
       else { send_arp_request($socket, pack_ip($own), $target) }
     }
-    print_answers($socket, $is_ipv6 ? $parse_ndp : $parse_arp, $timeout, \%unanswered);
-    return if !%unanswered;
+    print_replies($socket, $is_ipv6 ? $parse_ndp : $parse_arp, $timeout, \%pending);
+    return if !%pending;
   }
 }
 

@@ -44,7 +44,7 @@ my ($executor, $waiting, $requests, @sockets, @paths, %changed, %link_flags, %po
 sub wait_for_changes {
   ($executor, my ($id, undef, $wait_ms, @watched)) = @_;
   my $why = @sockets ? '' : subscribe();
-  return answer_at_once($id, $why) if $why ne '';
+  return respond_at_once($id, $why) if $why ne '';
   report_changes() if defined $waiting;
   ($waiting, @paths) = ($id, @watched);
   $executor->{timers}{changes} = [now() + $wait_ms / 1000, \&report_changes];

@@ -32,7 +32,7 @@ my %running;   # The namespace of each child process.
 
 sub start {
   my ($namespace) = @_;
-  my (undef, $hash, $hex) = split ' ', $queues{$namespace}[0]{question};
+  my (undef, $hash, $hex) = split ' ', $queues{$namespace}[0]{request};
   my $pid = fork // return finish($namespace, '');
   return $running{$pid} = $namespace if $pid;
 
@@ -46,25 +46,25 @@ sub start {
 sub finish {
   my ($namespace, $verdict) = @_;
   my $queue = $queues{$namespace};
-  my $question = $queue->[0]{question};
-  for my $asker (grep { $_->{question} eq $question } @$queue) {
-    syswrite $asker->{socket}, $verdict;
-    shutdown $asker->{socket}, SHUT_RDWR;
+  my $request = $queue->[0]{request};
+  for my $client (grep { $_->{request} eq $request } @$queue) {
+    syswrite $client->{socket}, $verdict;
+    shutdown $client->{socket}, SHUT_RDWR;
   }
 
-  @$queue = grep { $_->{question} ne $question } @$queue;
+  @$queue = grep { $_->{request} ne $request } @$queue;
   @$queue ? start($namespace) : delete $queues{$namespace};
 }
 
 sub take {
   accept(my $socket, $listener) or return;
   setsockopt($socket, SOL_SOCKET, SO_RCVTIMEO, pack 'l!l!', 1, 0);
-  my $question = readline($socket) // return;
-  my ($namespace) = $question =~ /^(\S+) \S+ \w*\n/ or return;
+  my $request = readline($socket) // return;
+  my ($namespace) = $request =~ /^(\S+) \S+ \w*\n/ or return;
 
   my $queue = $queues{$namespace} //= [];
   return if @$queue >= $queue_max;
-  push @$queue, { socket => $socket, question => $question };
+  push @$queue, { socket => $socket, request => $request };
   start($namespace) if @$queue == 1;
 }
 

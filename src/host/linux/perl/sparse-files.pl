@@ -89,12 +89,12 @@ sub extents {
 
 my %commands = (allocate => \&allocate, punch => \&punch, release => \&release, extents => \&extents);
 
-sub answer {
+sub handle_request {
   my ($command, $descriptor, $offset, $length) = @_;
   open(my $file, '+<', "/proc/$pid/fd/$descriptor") or return $! + 0;
   return $commands{$command}->($file, $offset + 0, $length + 0);
 }
 
 while (my $request = <STDIN>) {
-  print join(' ', answer(split ' ', $request)), "\n";
+  print join(' ', handle_request(split ' ', $request)), "\n";
 }

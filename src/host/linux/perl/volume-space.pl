@@ -108,8 +108,8 @@ sub mounts {
 
 # Of the file system at a path: the bytes that writers can get, the free bytes, the block size, and the type.
 sub space_of {
-  open(my $answer, '-|', 'stat', '-f', '-c', '%a %f %S %T', $_[0]) or die "stat: $!\n";
-  my ($available, $free, $size, $type) = split ' ', <$answer>;
+  open(my $output, '-|', 'stat', '-f', '-c', '%a %f %S %T', $_[0]) or die "stat: $!\n";
+  my ($available, $free, $size, $type) = split ' ', <$output>;
   return ($available * $size, $free * $size, $size, $type);
 }
 

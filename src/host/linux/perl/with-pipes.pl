@@ -11,7 +11,7 @@ for my $stream ($has_input ? \*STDIN : (), \*STDOUT, \*STDERR) {
   ($stream == \*STDIN ? open($stream, '<&', $reader) : open($stream, '>&', $writer)) or die "dup: $!\n";
 }
 
-syswrite($parent, "\n") and sysread($parent, my $answer, 1) or exit 1;
+syswrite($parent, "\n") and sysread($parent, my $response, 1) or exit 1;
 close $parent;
 
 exec { $command[0] } @command or print {*STDERR} "$command[0]: $!\n";

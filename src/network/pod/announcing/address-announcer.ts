@@ -56,7 +56,7 @@ export class AddressAnnouncer {
   }
 
   /** Those of the addresses for which another host answers, or may respond: without a carrier this node hears nobody. */
-  async answeredElsewhere(addresses: readonly string[]): Promise<Set<string>> {
+  async claimedElsewhere(addresses: readonly string[]): Promise<Set<string>> {
     const responded = new Set<string>();
     for (const [link, ips] of this.#byLink(await this.#linksFor(addresses), addresses)) {
       const found = hasCarrier(link) ? (await resolveMacs(this.#options.executor, link, ips)).keys() : ips;

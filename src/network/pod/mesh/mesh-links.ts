@@ -28,7 +28,7 @@ interface Link {
   path: MeshPath;
   /** The path must be encrypted, so VXLAN is no fallback. */
   isRequired: boolean;
-  hasAnswered: boolean;
+  hasResponded: boolean;
   misses: number;
   samples: number[];
   reportedMs: number | null;
@@ -39,7 +39,7 @@ interface Link {
 }
 
 const isDown = ({ misses }: Link) => misses >= probesToDecide;
-const isUp = (link: Link) => link.hasAnswered && !isDown(link);
+const isUp = (link: Link) => link.hasResponded && !isDown(link);
 
 export class MeshLinks {
   readonly #ownKey: string;
@@ -55,7 +55,7 @@ export class MeshLinks {
     const keys = new Set(peers.map(({ key }) => key));
     for (const key of this.#links.keys()) if (!keys.has(key)) this.#links.delete(key);
     for (const { key, isRequired, path } of peers) {
-      const unmeasured = { hasAnswered: false, misses: 0, samples: [], reportedMs: null, report: undefined };
+      const unmeasured = { hasResponded: false, misses: 0, samples: [], reportedMs: null, report: undefined };
       this.#links.set(key, { path, ...unmeasured, vxlanStreak: 0, probedInRound: 0, ...this.#links.get(key), isRequired });
     }
     this.choose();
@@ -95,7 +95,7 @@ export class MeshLinks {
 
   /** Every link has answered its last probe. */
   get areAllLinksUp(): boolean {
-    return this.#links.values().every(({ hasAnswered, misses }) => hasAnswered && misses === 0);
+    return this.#links.values().every(({ hasResponded, misses }) => hasResponded && misses === 0);
   }
 
   /** The report that this node sends to its peers. */
@@ -134,7 +134,7 @@ export class MeshLinks {
   /** The peer's own probe has arrived, which proves both directions. */
   heardFrom(key: string): void {
     const link = this.#links.get(key);
-    if (link) Object.assign(link, { hasAnswered: true, misses: 0, vxlanStreak: 0 });
+    if (link) Object.assign(link, { hasResponded: true, misses: 0, vxlanStreak: 0 });
   }
 
   recordVxlan(key: string, hasResponded: boolean): void {

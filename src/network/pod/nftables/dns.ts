@@ -29,26 +29,26 @@ export function dnsRules(listener: DnsListener | undefined): string[] {
 }
 
 function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
-  const asked = `ip daddr ${address} meta l4proto { tcp, udp } th dport ${ports}`;
-  const answered = `ip saddr ${address} meta l4proto { tcp, udp } th sport ${ports}`;
+  const requested = `ip daddr ${address} meta l4proto { tcp, udp } th dport ${ports}`;
+  const responded = `ip saddr ${address} meta l4proto { tcp, udp } th sport ${ports}`;
   const listening = [
-    { protocol: 'udp', asked: port, own: udp },
-    { protocol: 'tcp', asked: port, own: tcp },
-    { protocol: 'tcp', asked: metricsPort, own: metrics },
+    { protocol: 'udp', requested: port, own: udp },
+    { protocol: 'tcp', requested: port, own: tcp },
+    { protocol: 'tcp', requested: metricsPort, own: metrics },
   ];
   return [
-    `add rule ${table} dns_in ${asked} notrack`,
+    `add rule ${table} dns_in ${requested} notrack`,
     // For queries from the node itself, both directions pass all hooks.
-    `add rule ${table} dns_in ${answered} notrack`,
+    `add rule ${table} dns_in ${responded} notrack`,
     ...listening.map(
       (each) =>
-        `add rule ${table} dns_out ip saddr ${address} ${each.protocol} sport ${each.own} ${each.protocol} sport set ${each.asked}`,
+        `add rule ${table} dns_out ip saddr ${address} ${each.protocol} sport ${each.own} ${each.protocol} sport set ${each.requested}`,
     ),
-    `add rule ${table} dns_out ${asked} notrack`,
-    `add rule ${table} dns_out ${answered} notrack`,
+    `add rule ${table} dns_out ${requested} notrack`,
+    `add rule ${table} dns_out ${responded} notrack`,
     ...listening.map(
       (each) =>
-        `add rule ${table} dns_asked ip daddr ${address} ${each.protocol} dport ${each.asked} ${each.protocol} dport set ${each.own}`,
+        `add rule ${table} dns_asked ip daddr ${address} ${each.protocol} dport ${each.requested} ${each.protocol} dport set ${each.own}`,
     ),
   ];
 }

@@ -69,13 +69,13 @@ export class DirectRoutes {
     const device = known ?? uplinkOf(await this.#ip.links(), own.nodeIp);
     if (!device?.hasCarrier) return undefined;
     const near = device.hasNeighbours ? peers.filter(({ nodeIp }) => device.hasInSubnet(nodeIp)) : [];
-    const found = await this.#answering(near, own, device);
+    const found = await this.#responding(near, own, device);
     if (found.length === near.length) working.uplink = device;
     // The link may have gone down a moment ago.
     return known && !working.uplink ? this.find(peers, own) : found;
   }
 
-  async #answering(near: readonly Peer[], own: Peer, device: Uplink): Promise<Peer[]> {
+  async #responding(near: readonly Peer[], own: Peer, device: Uplink): Promise<Peer[]> {
     if (near.length === 0) return [];
     const from = tunnelAddress(own);
     const routes = near.map(

@@ -14,8 +14,8 @@ import type { HostPortForward, ServiceBackend, ServiceFrontend } from '../types.
 export interface FlowGroup {
   address: string;
   port: number;
-  answeredBy: string;
-  answeringPort: number;
+  replySource: string;
+  replyPort: number;
 }
 
 /** The current backends of an address and port, or of a port of the node. */
@@ -68,7 +68,7 @@ export async function deleteStaleFlows(
   if (!hasCounted(stderr))
     logger.warn({ stderr }, 'failed to list conntrack entries: long-lived UDP flows may not reach new pods');
   for (const flow of staleFlows(parseFlows(stdout), udpRoutes, node)) {
-    const flowFilter = ['-d', flow.address, '--dport', flow.port, '-r', flow.answeredBy, '--reply-port-src', flow.answeringPort];
+    const flowFilter = ['-d', flow.address, '--dport', flow.port, '-r', flow.replySource, '--reply-port-src', flow.replyPort];
     // The exit code is also 1 when the flows have ended by themselves.
     const { stderr } = await executor.run('conntrack', ['-D', '-f', kind, '-p', 'udp', ...flowFilter.map(String)]);
     if (!hasCounted(stderr)) logger.warn({ flow, stderr }, 'failed to delete stale UDP conntrack entries');
@@ -77,10 +77,8 @@ export async function deleteStaleFlows(
 
 export function parseFlows(text: string): FlowGroup[] {
   return text.split('\n').flatMap((line) => {
-    const [address, port, answeredBy, answeringPort] = line.split(' ');
-    return answeringPort
-      ? [{ address: address!, port: Number(port), answeredBy: answeredBy!, answeringPort: Number(answeringPort) }]
-      : [];
+    const [address, port, replySource, replyPort] = line.split(' ');
+    return replyPort ? [{ address: address!, port: Number(port), replySource: replySource!, replyPort: Number(replyPort) }] : [];
   });
 }
 
@@ -93,12 +91,12 @@ export function staleFlows(flows: readonly FlowGroup[], udpRoutes: readonly UdpT
     const address = parseAddress(text) ?? 0;
     return node.podRanges.some(({ first, last }) => address >= first && address <= last);
   };
-  return flows.filter(({ address, port, answeredBy, answeringPort }) => {
+  return flows.filter(({ address, port, replySource, replyPort }) => {
     const ofAllPorts = byTarget.get(`${address}:0`);
-    if (ofAllPorts) return !ofAllPorts.to.some(({ ip }) => ip === answeredBy);
+    if (ofAllPorts) return !ofAllPorts.to.some(({ ip }) => ip === replySource);
 
     const udpRoute = byTarget.get(`${address}:${port}`) ?? (own.has(address) ? byTarget.get(`:${port}`) : undefined);
-    if (udpRoute?.to.length) return !udpRoute.to.some((target) => target.ip === answeredBy && target.port === answeringPort);
-    return answeredBy !== address && isPod(answeredBy);
+    if (udpRoute?.to.length) return !udpRoute.to.some((target) => target.ip === replySource && target.port === replyPort);
+    return replySource !== address && isPod(replySource);
   });
 }

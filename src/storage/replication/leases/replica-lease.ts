@@ -12,7 +12,7 @@ export const replicaLeaseMs = 5_000;
 export const takeoverAfterMs = replicaLeaseMs + 500;
 const renewIntervalMs = 1_000;
 /** A link is closed after so many requests without a response. TCP sends no keepalive probes while data is unacknowledged. */
-const unansweredMax = 10;
+const pendingRequestsMax = 10;
 
 export interface WriterLeaseOptions {
   links: ReadonlyMap<string, ReplicaLink>;
@@ -70,7 +70,7 @@ export class WriterLease {
 
     this.#renewedMs = clock.monotonicMs();
     for (const link of links.values()) {
-      if (link.pendingLeaseRequests >= unansweredMax) link.close();
+      if (link.pendingLeaseRequests >= pendingRequestsMax) link.close();
       else link.requestLease({ type: 'lease', askedMs: this.#renewedMs, isAgentDown });
     }
     this.update();

@@ -25,7 +25,7 @@ interface PendingRequest {
 }
 
 let running:
-  | { child: ChildProcessByStdio<Writable, Readable, null>; asked: PendingRequest[]; timer: NodeJS.Timeout | undefined }
+  | { child: ChildProcessByStdio<Writable, Readable, null>; pending: PendingRequest[]; timer: NodeJS.Timeout | undefined }
   | undefined;
 
 /** Keeps the content and the size. */
@@ -52,10 +52,10 @@ export async function extentsOf(file: FileHandle, at: number, length: number): P
 
 function request(command: Command, file: FileHandle, at: number, length: number): Promise<number[]> {
   running ??= start();
-  const { child, asked, timer } = running;
+  const { child, pending, timer } = running;
   clearTimeout(timer);
   return new Promise((resolve, reject) => {
-    asked.push({ command, resolve, reject });
+    pending.push({ command, resolve, reject });
     child.stdin.write(`${command} ${file.fd} ${at} ${length}\n`);
   });
 }
@@ -64,22 +64,22 @@ function start(): NonNullable<typeof running> {
   const child = spawn('perl', [...program, ...namedArguments({ ...namedCalls('fallocate'), pid: process.pid })], {
     stdio: ['pipe', 'pipe', 'ignore'],
   });
-  const started = { child, asked: [] as PendingRequest[], timer: undefined as NodeJS.Timeout | undefined };
+  const started = { child, pending: [] as PendingRequest[], timer: undefined as NodeJS.Timeout | undefined };
   const end = (error: Error) => {
     if (running === started) running = undefined;
-    for (const { reject } of started.asked.splice(0)) reject(error);
+    for (const { reject } of started.pending.splice(0)) reject(error);
   };
   child.on('error', end);
   child.on('close', (exitCode) => end(new HostError('CommandFailed', `perl exited with ${exitCode}`)));
   // The helper has exited, which is reported above.
   child.stdin.on('error', () => undefined);
   createInterface({ input: child.stdout }).on('line', (line) => {
-    const { command, resolve, reject } = started.asked.shift()!;
+    const { command, resolve, reject } = started.pending.shift()!;
     const [errno, ...results] = line.split(' ').map(Number);
     const code = errno === 0 ? undefined : getSystemErrorName(-errno!);
     if (code) reject(Object.assign(new Error(`${code}: ${command}`), { code }));
     else resolve(results);
-    if (started.asked.length > 0 || running !== started) return;
+    if (started.pending.length > 0 || running !== started) return;
     started.timer = setTimeout(() => {
       running = undefined;
       child.stdin.end();

@@ -17,7 +17,7 @@ export class SendWindow {
   readonly #clock: Clock;
   readonly #limit = new AdaptiveLimit(windowBytes);
   /** The pings in flight, oldest first, with the bytes sent before each. */
-  readonly #pings: { upTo: number; answered: Promise<void> }[] = [];
+  readonly #pings: { upTo: number; acknowledged: Promise<void> }[] = [];
   #sentBytes = 0;
   #pingedBytes = 0;
   #confirmedBytes = 0;
@@ -48,14 +48,14 @@ export class SendWindow {
     const ping = this.#pings.find(({ upTo }) => this.#sentBytes - upTo <= this.#limit.bytes);
 
     this.#waitingWrites++;
-    await Promise.allSettled([ping?.answered]);
+    await Promise.allSettled([ping?.acknowledged]);
     this.#waitingWrites--;
   }
 
   /** Resolves when the follower has taken all writes so far. Rejects when the link closes before. */
   async confirmed(): Promise<void> {
     if (this.#pingedBytes < this.#sentBytes) this.#sendPing();
-    await this.#pings.at(-1)?.answered;
+    await this.#pings.at(-1)?.acknowledged;
   }
 
   #sendPing(): void {
@@ -64,13 +64,13 @@ export class SendWindow {
     const sinceMs = this.#clock.monotonicMs();
     this.#pingedBytes = upTo;
 
-    const answered = this.#ping().then(() => {
+    const acknowledged = this.#ping().then(() => {
       this.#pings.shift();
       this.#confirmedBytes = upTo;
       this.#limit.observe({ bytes, ms: this.#clock.monotonicMs() - sinceMs, targetMs: confirmTargetMs });
     });
     // The link reports its own end.
-    answered.catch(() => undefined);
-    this.#pings.push({ upTo, answered });
+    acknowledged.catch(() => undefined);
+    this.#pings.push({ upTo, acknowledged });
   }
 }

@@ -165,21 +165,21 @@ export class SimTransport implements t.Transport {
 
   async request(address: string, request: Uint8Array, signal: AbortSignal, peer = ''): Promise<t.TransportResponse> {
     const other = this.#links.get(peer)?.other.own ?? (await abortable(this.#reach(address), signal));
-    if (!other) throw new TransportError('AskFailed', `no connection to ${address}`);
+    if (!other) throw new TransportError('RequestFailed', `no connection to ${address}`);
     return { from: other.id, response: await this.#exchange(other, request, signal) };
   }
 
   #exchange(other: SimTransport, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const [there, back] = [this.#flowTo(other), other.#flowTo(this)];
     const responded = new Promise<Uint8Array>((resolve, reject) => {
-      const fail = () => back.send(() => reject(new TransportError('AskFailed', 'the request got no response')));
+      const fail = () => back.send(() => reject(new TransportError('RequestFailed', 'the request got no response')));
       there.send(() => {
         if (!other.#onRequest || other.#isClosed) fail();
         else other.#onRequest(this.id, request).then((response) => back.send(() => resolve(response)), fail);
       });
     });
     return abortable(responded, signal).catch((error: unknown) => {
-      throw error instanceof TransportError ? error : new TransportError('AskFailed', 'the request timed out');
+      throw error instanceof TransportError ? error : new TransportError('RequestFailed', 'the request timed out');
     });
   }
 

@@ -66,7 +66,7 @@ test('the longest service name still gives valid names', () => {
 
 test('a UDP flow to a virtual IP is stale only once its pod has left', () => {
   const targets = udpTargets([], [{ ip: '10.43.0.1', protocol: 'all', port: 0, backends: [{ ip: '10.42.0.2', port: 0 }] }]);
-  const flows = ['10.42.0.1', '10.42.0.2'].map((answeredBy) => ({ address: '10.43.0.1', port: 9, answeredBy, answeringPort: 9 }));
+  const flows = ['10.42.0.1', '10.42.0.2'].map((replySource) => ({ address: '10.43.0.1', port: 9, replySource, replyPort: 9 }));
   assert.equal(staleFlows(flows, targets, { addresses: [], podRanges: [] }), [flows[0]]);
 });
 

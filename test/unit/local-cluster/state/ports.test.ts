@@ -54,7 +54,7 @@ test("output with a local cluster's addresses is followed by where to reach them
     { port: 80, localPort: 8081, for: 'Ingresses and Gateways' },
     { port: 30_001, localPort: 30_001, for: 'service default/web', service: 'default/web' },
   ];
-  const note = (shown: string, ...asked: string[]) => addressNote(shown, { asked, dir: '/srv/lab', ports: open });
+  const note = (shown: string, ...operands: string[]) => addressNote(shown, { operands, dir: '/srv/lab', ports: open });
   assert.match(note('requests come in at 10.77.0.1\n', 'ing/shop'), /shell 1 --dir \/srv\/lab\n.*127\.0\.0\.1:8081 /);
   assert.match(
     note('10.77.128.9 leads to 1 pod, of an Ingress or not\n', 'svc/web'),

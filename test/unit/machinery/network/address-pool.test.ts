@@ -77,7 +77,7 @@ test('a node releases addresses that leave the pool, also while it starts to ann
   const clock = new ManualClock();
   const announcer = {
     repeat: async () => {},
-    answeredElsewhere: async () => new Set<string>(),
+    claimedElsewhere: async () => new Set<string>(),
     async set(ips: readonly string[]) {
       written.push(ips.join());
       await slow.promise;

@@ -50,7 +50,7 @@ test("Ingresses, IngressRoutes and ACME challenges are only in their class's map
     ingresses,
     referred,
     view,
-    answersChallenges: true,
+    solvesChallenges: true,
   } as never);
   const { maps, text } = haproxyState(routing, () => [], { dir: '/x', inner: '/k', balancers: [], addresses } as never);
   const hostsIn = (file: string) => [...new Set([...maps.get(file)!.keys()].map((key) => key.split(/[|/]/)[1]))].sort();

@@ -45,7 +45,7 @@ class Host {
         repeat: async (addresses) => {
           for (const ip of addresses) this.repeated.add(ip);
         },
-        answeredElsewhere: async () => new Set(neighbours().flatMap(({ held }) => held)),
+        claimedElsewhere: async () => new Set(neighbours().flatMap(({ held }) => held)),
       },
     });
   }
@@ -66,7 +66,7 @@ async function threeHosts(externalTrafficPolicy = 'Cluster') {
 }
 
 const sharesOf = (hosts: readonly Host[]) => hosts.map(({ held }) => held);
-const answeredBy = (...hosts: Host[]) => sharesOf(hosts).flat().sort();
+const replySource = (...hosts: Host[]) => sharesOf(hosts).flat().sort();
 
 test('ten minutes without quorum move no address', async () => {
   const { clock, hosts, shares } = await threeHosts();
@@ -90,7 +90,7 @@ test('a survivor takes over the addresses of dead nodes, and keeps each until it
   assert.equal(c.held, ips, 'the Nodes are still Ready, but nothing answers there');
   a.segment = 'lan';
   await clock.advance(1_000);
-  assert.equal(answeredBy(a, c), ips);
+  assert.equal(replySource(a, c), ips);
   await clock.advance(recoveryMs);
   assert.equal(c.held, shares[2]);
 });
@@ -124,7 +124,7 @@ test('a node without a lease yields to those with one, which repeat their announ
   a.contact.lost();
   for (const host of [b, c]) host.sees('a', 'Unknown');
   await clock.advance(3_000);
-  assert.equal([a.held, answeredBy(b, c)], [[], ips]);
+  assert.equal([a.held, replySource(b, c)], [[], ips]);
   assert.equal([...a.repeated, ...b.repeated, ...c.repeated].sort(), ips);
 
   b.sees('a', 'True');

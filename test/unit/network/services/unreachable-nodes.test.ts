@@ -24,7 +24,7 @@ function cluster(size: number) {
     nodeName: 'n0',
     nodes: () => nodes,
     contact,
-    answers: ({ metadata }) => {
+    responds: ({ metadata }) => {
       world.attempts++;
       return world.answers(metadata.name);
     },

@@ -15,12 +15,12 @@ import type { Pod } from '../../../../src/machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../../src/machinery/resources/resources.ts';
 import {
   backedUp,
-  backupAnswerOf,
   backupChange,
   backupErrorOf,
   backupHoldOf,
   backupProgress,
   backupRequest,
+  backupResponseOf,
   backupRetry,
   backupSeries,
   backupTargetMissing,
@@ -281,14 +281,14 @@ test("each request gets one backup at once, with the PVC's metadata, and an answ
     await clock.advance(3_000);
     assert.is((await current()).metadata.annotations?.[backupProgress], '0%');
     await clock.advance(2 * hour);
-    assert.equal(backupAnswerOf(await current()), { request: '1', name: 'x', storedBytes: 1 });
+    assert.equal(backupResponseOf(await current()), { request: '1', name: 'x', storedBytes: 1 });
     const { labels, annotations } = tasks[0]?.volumes[0]?.claim ?? {};
     assert.equal([labels, annotations], [{ app: 'db' }, { own: 'x' }]);
 
     fail.with = 'full';
     await client.patch(persistentVolumes, 'a', 'merge', { metadata: { annotations: { [backupRequest]: '2' } } });
     await clock.advance(2 * hour);
-    assert.equal(backupAnswerOf(await current()), { request: '2', error: 'full' });
+    assert.equal(backupResponseOf(await current()), { request: '2', error: 'full' });
     assert.is(backupErrorOf(await current()), 'full');
     assert.equal([tasks.length, (await current()).metadata.annotations?.[backupProgress]], [2, undefined]);
   });
@@ -350,7 +350,7 @@ test('a change of the target ends a hung backup, and its request is answered fro
     settings.to = '/new';
     await clock.advance(1.5 * minute);
     assert.equal([tasks.map(({ place }) => place.to), reported], [['/nas', '/new'], []]);
-    assert.is(backupAnswerOf(await client.get(persistentVolumes, 'a'))?.name, 'x');
+    assert.is(backupResponseOf(await client.get(persistentVolumes, 'a'))?.name, 'x');
   });
 });
 

@@ -16,7 +16,7 @@ import { inspectDir } from './inspection.ts';
 import { becomeSingleMember, type EncryptedValuesOptions, newIdentity, type SingleMember } from './single-member.ts';
 import { withStaging } from './staging.ts';
 
-type Answering = Awaited<ReturnType<typeof reachableMembers>>;
+type Reachable = Awaited<ReturnType<typeof reachableMembers>>;
 
 const applyBatch = 256;
 
@@ -31,7 +31,7 @@ export interface RecoverOptions {
   /** Called once before `confirm`, even when nothing can be recovered, to show what was found. */
   onInspected(inspected: readonly Inspected[]): void;
   /** `alive` are members that still respond, although the recovery would exclude them. Returning false changes nothing. */
-  confirm(plan: RecoveryPlan, alive: Answering): Promise<boolean>;
+  confirm(plan: RecoveryPlan, alive: Reachable): Promise<boolean>;
   /** Wraps a long step, and returns its result. */
   progress?: Progress;
   encrypted?: EncryptedValuesOptions;

@@ -66,7 +66,7 @@ const join = (
   service: JoinService,
   token: string,
   newcomer: MemberRecord,
-  answeredBy = 'founder',
+  replySource = 'founder',
   networks: Network[] = [],
   routes: Route[] = [],
 ) =>
@@ -79,7 +79,7 @@ const join = (
     self: newcomer,
     isTooOldAt: async () => assert.unreachable('the member has named its version') as never,
     sendRequest: async (_address, request) => ({
-      from: answeredBy,
+      from: replySource,
       response: await service.respond('founder', newcomer.id, request),
     }),
   });

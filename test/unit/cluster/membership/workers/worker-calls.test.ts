@@ -130,8 +130,8 @@ test('it gets backup keys only for PVCs on its own disk that request backups, wh
 
 test('its certificate is for its own name and addresses, whatever it asks for', async () => {
   const { call, ca: issuer } = await calls();
-  const { question } = await createCertificateRequest('kubernetes', ['10.0.0.9'], linuxHost());
-  const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
+  const { body } = await createCertificateRequest('kubernetes', ['10.0.0.9'], linuxHost());
+  const { cert, ca } = (await call('POST /cluster/certificate', body)) as SignedCertificate;
   assert.is(ca, issuer.cert);
   const made = new X509Certificate(cert);
   assert.ok(made.checkIssued(new X509Certificate(issuer.cert)));
@@ -141,7 +141,7 @@ test('its certificate is for its own name and addresses, whatever it asks for', 
   );
   for (const address of ['10.0.0.1', 'kubernetes.default']) {
     await fails(
-      call('POST /cluster/certificate', (await createCertificateRequest('w-name', [address], linuxHost())).question),
+      call('POST /cluster/certificate', (await createCertificateRequest('w-name', [address], linuxHost())).body),
       /the address does not belong to that node/,
     );
   }

@@ -15,7 +15,7 @@ import { kubeconfigOf, type World, withMockApi } from './mock-api.ts';
 const request = (options: AccessOptions) => withApi(options, (api) => api.request<object>('GET', `/of/${api.namespace}`));
 
 /** Sends one request with this kubeconfig, and returns what the API saw. */
-async function askedBy(world: World, cluster: Cluster, user: User) {
+async function negotiatedRequest(world: World, cluster: Cluster, user: User) {
   await request({ kubeconfig: world.write('config', kubeconfigOf('a', cluster, user)) });
   return world.asked.at(-1)!;
 }
@@ -25,19 +25,22 @@ test('certificates, tokens, passwords and whom they act for, from the kubeconfig
     const { cluster } = world;
     const { cert, key } = await world.identity('ann');
     const data = (pem: string) => Buffer.from(pem).toString('base64');
-    const inline = await askedBy(world, cluster, { 'client-certificate-data': data(cert), 'client-key-data': data(key) });
+    const inline = await negotiatedRequest(world, cluster, {
+      'client-certificate-data': data(cert),
+      'client-key-data': data(key),
+    });
     assert.equal([inline.path, inline.name, inline.headers.authorization], ['/of/a-space', 'ann', undefined]);
     for (const [name, content] of Object.entries({ 'ca.pem': world.ca, 'ann.pem': cert, 'ann.key': key, token: 'secret\n' })) {
       world.write(name, content);
     }
     const byFiles = { server: cluster.server, 'certificate-authority': 'ca.pem' };
-    const files = await askedBy(world, byFiles, { 'client-certificate': 'ann.pem', 'client-key': 'ann.key' });
+    const files = await negotiatedRequest(world, byFiles, { 'client-certificate': 'ann.pem', 'client-key': 'ann.key' });
     assert.is(files.name, 'ann');
-    const authorization = async (user: User) => (await askedBy(world, cluster, user)).headers.authorization;
+    const authorization = async (user: User) => (await negotiatedRequest(world, cluster, user)).headers.authorization;
     assert.is(await authorization({ token: 'abc' }), 'Bearer abc');
     assert.is(await authorization({ token: 'old', tokenFile: 'token' }), 'Bearer secret');
     assert.is(await authorization({ username: 'ann', password: 'x' }), `Basic ${Buffer.from('ann:x').toString('base64')}`);
-    const { headers } = await askedBy(world, cluster, {
+    const { headers } = await negotiatedRequest(world, cluster, {
       ...{ token: 'abc', as: 'viewer', 'as-groups': ['a', 'b'] },
       'as-user-extra': { 'example.com/Why': ['test'] },
     });
@@ -76,7 +79,7 @@ printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${w
     const { apiVersion, spec } = JSON.parse(first.replace(/^login /, ''));
     assert.equal([apiVersion, spec.cluster], ['client.authentication.k8s.io/v1', { ...world.cluster, config: null }]);
     const exec = { command: 'no-such-plugin', installHint: 'install it' };
-    const failure = await askedBy(world, world.cluster, { exec }).then(String, errorMessage);
+    const failure = await negotiatedRequest(world, world.cluster, { exec }).then(String, errorMessage);
     assert.match(failure, /^the kubeconfig's credential plugin no-such-plugin is not installed\ninstall it$/);
   }));
 
@@ -103,10 +106,10 @@ test('a proxy of the kubeconfig or the environment, the name in the certificate,
     });
     const remoteCluster = { ...cluster, server: 'https://api.example:6443' };
     await proxied(web, async (at) => {
-      await askedBy(world, { ...remoteCluster, 'proxy-url': `http://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
+      await negotiatedRequest(world, { ...remoteCluster, 'proxy-url': `http://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
       process.env.HTTPS_PROXY = `http://127.0.0.1:${at}`;
-      await askedBy(world, remoteCluster, { token: 'abc' });
-      await askedBy(world, cluster, { token: 'abc' });
+      await negotiatedRequest(world, remoteCluster, { token: 'abc' });
+      await negotiatedRequest(world, cluster, { token: 'abc' });
       delete process.env.HTTPS_PROXY;
     });
     const socks = createServer(async (socket) => {
@@ -121,15 +124,22 @@ test('a proxy of the kubeconfig or the environment, the name in the certificate,
       forwardToApi(socket);
     });
     await proxied(socks, async (at) => {
-      await askedBy(world, { ...remoteCluster, 'proxy-url': `socks5://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
+      await negotiatedRequest(world, { ...remoteCluster, 'proxy-url': `socks5://ann:x@127.0.0.1:${at}` }, { token: 'abc' });
     });
     assert.equal(requestedTargets, ['known api.example:6443', 'api.example:6443', 'ann\u0001x', 'api.example:6443']);
     assert.is(world.asked.length, 4);
-    await askedBy(world, { ...cluster, 'tls-server-name': 'api.example' }, {});
-    const wrong = await askedBy(world, { ...cluster, 'tls-server-name': 'other.example' }, {}).then(String, errorMessage);
+    await negotiatedRequest(world, { ...cluster, 'tls-server-name': 'api.example' }, {});
+    const wrong = await negotiatedRequest(world, { ...cluster, 'tls-server-name': 'other.example' }, {}).then(
+      String,
+      errorMessage,
+    );
     assert.match(wrong, 'other.example');
-    await askedBy(world, { server: cluster.server, 'insecure-skip-tls-verify': true, 'tls-server-name': 'other.example' }, {});
-    const unknown = await askedBy(world, { server: cluster.server }, {}).then(String, errorMessage);
+    await negotiatedRequest(
+      world,
+      { server: cluster.server, 'insecure-skip-tls-verify': true, 'tls-server-name': 'other.example' },
+      {},
+    );
+    const unknown = await negotiatedRequest(world, { server: cluster.server }, {}).then(String, errorMessage);
     assert.match(unknown, /belongs to a different cluster.*self-signed certificate/);
     assert.is(world.asked.length, 6);
   }));
@@ -143,7 +153,10 @@ test('an IP address as tls-server-name is checked against the certificate', () =
     });
     assert.is(new Set(world.asked.map(({ from }) => from)).size, 1, 'the connection is reused');
     for (const other of ['127.0.0.2', '::1', '[::1]'])
-      assert.match(await askedBy(world, named(other), {}).then(String, errorMessage), /IP: \S+ is not in the cert's list/);
+      assert.match(
+        await negotiatedRequest(world, named(other), {}).then(String, errorMessage),
+        /IP: \S+ is not in the cert's list/,
+      );
     assert.is(world.asked.length, 2);
 
     // The mock answers the WebSocket's handshake with 200, once TLS has succeeded.

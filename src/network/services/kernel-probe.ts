@@ -28,7 +28,7 @@ export function nodeIpTarget({ status }: Node, port: number): ProbeTarget | unde
 }
 
 /** Whether a TCP connection is accepted or refused before `signal` aborts. Never rejects. */
-export function kernelAnswers(target: ProbeTarget, signal: AbortSignal): Promise<boolean> {
+export function kernelResponds(target: ProbeTarget, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ ...target, signal });
     socket.on('error', (error) => resolve(!silences.includes(errorCode(error) ?? '')));
