@@ -89,8 +89,8 @@ export const replicationGuards: GuardedFile[] = [
     [
       [
         'writes wait forever for a lost follower',
-        'Promise.allSettled([ping?.answered])',
-        'ping?.answered.catch(() => new Promise(() => {}))',
+        'Promise.allSettled([ping?.acknowledged])',
+        'ping?.acknowledged.catch(() => new Promise(() => {}))',
       ],
     ],
   ),

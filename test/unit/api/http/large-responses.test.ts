@@ -34,10 +34,10 @@ for (const [encoding, read] of [
   test(`a list in ${encoding} holds such items among indented ones`, async () => {
     const items = [specs[0], { a: 1 }, specs[1]].map(widget);
     const form = { encoding, pretty: true, view: { type: 'plain' }, reader: {} };
-    const answer = { revision: 10, entries: items.map((object) => ({ object })) };
+    const result = { revision: 10, entries: items.map((object) => ({ object })) };
     let text = '';
     const exchange = { send: (_code: number, _type: string, body: Buffer) => (text = String(body)) };
-    await sendList(exchange as never, { form, resolved: widgets(), answer, nowMs: 0, turns: { over: () => false } } as never);
+    await sendList(exchange as never, { form, resolved: widgets(), result, nowMs: 0, turns: { over: () => false } } as never);
     assert.equal(read(text).items, items);
   });
 }
