@@ -9,7 +9,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
 import type { ClusterSettings } from '../../machinery/kinds/types.ts';
 import { clusterSettings } from '../../machinery/resources/resources.ts';
-import { backupOfFiles, settingsName } from '../../machinery/settings/cluster-settings.ts';
+import { backupOfFiles, sectionsOf, settingsName } from '../../machinery/settings/cluster-settings.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
 import type { ClusterPart } from '../../rpc/messages/settings.ts';
 import type { SettingsWatcher } from './node.ts';
@@ -35,7 +35,7 @@ export async function ensureSettings(takeOver: TakeOver, settings: Pick<Settings
 /** Seeds the settings, and creates the object, so that `kubectl edit` finds it. StatusError 409 on a concurrent write: retry. */
 export async function seedSettings({ client, nodeName, file, clock, logger }: TakeOver, signal: AbortSignal): Promise<void> {
   const present = await ifFound(client.get(clusterSettings, settingsName, { signal }));
-  const spec = missingSections(file, present?.spec);
+  const spec = missingSections(file, sectionsOf(present));
   if (present && Object.keys(spec).length === 0) return;
   const marked = spec.backup && { annotations: { [backupOfFiles]: backupFingerprint(file) } };
   const write = (spec: ClusterSettings['spec']) => {

@@ -5,7 +5,7 @@ import { abortable } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { ClusterSettings } from '../../machinery/kinds/types.ts';
 import { type ExternalAddresses, externalAddressesOf } from '../../machinery/network/external-addresses.ts';
-import { backupOfFiles, type ClusterSection, clusterSections } from '../../machinery/settings/cluster-settings.ts';
+import { backupOfFiles, type ClusterSection, clusterSections, sectionsOf } from '../../machinery/settings/cluster-settings.ts';
 import { settingsObjectKey } from '../../records/settings-object.ts';
 import type { ClusterPart, SettingsReport, SettingsUpdate } from '../../rpc/messages/settings.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -116,7 +116,7 @@ export class SettingsWatcher {
     const apiAddresses = () => [this.sharedAddress, this.#external.api].join();
     const [before, apiBefore] = [this.#now, apiAddresses()];
     this.#external = externalAddressesOf(object);
-    const spec = object?.spec;
+    const spec = sectionsOf(object);
     const { now: ofCluster, problems } = effectiveSettings(file, spec, before);
     if (problems.length > 0) {
       // The values are omitted: they may be secrets.
@@ -127,7 +127,7 @@ export class SettingsWatcher {
       );
     }
     const held = heldSections(spec);
-    const unknownSections = Object.keys(spec ?? {}).filter((name) => !held.includes(name as ClusterSection));
+    const unknownSections = Object.keys(spec).filter((name) => !held.includes(name as ClusterSection));
     this.#ignored = [...problems.map(({ path }) => path), ...unknownSections];
     const mark = object?.metadata.annotations?.[backupOfFiles];
     const isShared = held.includes('backup');

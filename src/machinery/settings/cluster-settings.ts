@@ -37,6 +37,20 @@ export const settingsName = 'cluster';
 /** An annotation of that object: the mark of the files' section `backup` that was taken over (see backupFingerprint in src/cluster/settings/plan.ts). */
 export const backupOfFiles = 'kontiki.io/backup-of-files';
 
+/** The previous release refuses these even when empty, which would block a rollback. */
+export const newSections: readonly ClusterSection[] = ['reboots'];
+
+/** An annotation of that object: the new sections that were removed, separated by commas. Others stay in the spec, empty. */
+export const removedSections = 'kontiki.io/removed-sections';
+
+export const emptySections = (names: readonly string[]): object => Object.fromEntries(names.map((name) => [name, {}]));
+
+/** The spec, with an empty section for each removed one. */
+export function sectionsOf(settings: ClusterSettings | undefined): NonNullable<ClusterSettings['spec']> {
+  const removed = settings?.metadata.annotations?.[removedSections]?.split(',') ?? [];
+  return { ...emptySections(clusterSections.filter((name) => removed.includes(name))), ...settings?.spec };
+}
+
 const { properties } = schema as unknown as { properties: Record<ClusterSection, JsonSchema> };
 
 /** The VIP is the only cluster-wide API setting. */

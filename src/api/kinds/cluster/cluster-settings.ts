@@ -10,6 +10,10 @@ import {
   backupOfFiles,
   checkSettings,
   clusterSections,
+  emptySections,
+  newSections,
+  removedSections,
+  sectionsOf,
   settingsName,
   settingsSchema,
 } from '../../../machinery/settings/cluster-settings.ts';
@@ -72,9 +76,7 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     settings.spec = withoutNulls(settings.spec ?? {});
   },
   prepare(next, previous) {
-    // Removing a section means using the defaults. The next leader must not import it from a file again.
-    const removed = clusterSections.filter((name) => previous?.spec?.[name] && !next.spec?.[name]);
-    if (removed.length > 0) next.spec = { ...next.spec, ...Object.fromEntries(removed.map((name) => [name, {}])) };
+    if (previous) recordRemovals(next, previous);
     // Without this annotation, nodes would use their old files again after `kubectl replace`.
     const mark = previous?.metadata.annotations?.[backupOfFiles];
     if (mark !== undefined) next.metadata.annotations = { ...next.metadata.annotations, [backupOfFiles]: mark };
@@ -102,6 +104,17 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     ageColumn,
   ],
 };
+
+/** Removing a section means using the defaults. The next leader must not import it from a file again. */
+function recordRemovals(next: ClusterSettings, previous: ClusterSettings): void {
+  const before = sectionsOf(previous);
+  const removed = clusterSections.filter((name) => before[name] && !next.spec?.[name]);
+  const { annotated, emptied = [] } = Object.groupBy(removed, (name) => (newSections.includes(name) ? 'annotated' : 'emptied'));
+
+  next.spec = { ...next.spec, ...emptySections(emptied) };
+  if (annotated) next.metadata.annotations = { ...next.metadata.annotations, [removedSections]: annotated.join() };
+  else delete next.metadata.annotations?.[removedSections];
+}
 
 const endpointIn = (spec: ClusterSettings['spec']) => (spec?.backup as { s3?: { endpoint?: unknown } } | undefined)?.s3?.endpoint;
 

@@ -146,6 +146,26 @@ test('a removed section reverts to its defaults, and no file restores it', async
   a.close();
 });
 
+test('a removed section that the previous release refuses leaves the spec, and no file restores it', async () => {
+  const { store, client, lead, spec } = await cluster();
+  const window = 'Sun 03:00-05:00 UTC';
+  const text = `reboots: {window: "${window}"}`;
+  const patch = (reboots: object | null) => client.patch(clusterSettings, 'cluster', 'merge', { spec: { reboots } });
+  await lead('a', text);
+  const a = watchSettingsOn(store, text);
+
+  await patch(null);
+  await client.update(clusterSettings, {
+    metadata: { ...(await client.get(clusterSettings, 'cluster')).metadata, annotations: {} },
+  });
+  await lead('a', text);
+  assert.equal([await spec(), a.now.reboots], [{}, {}]);
+
+  const { metadata } = await patch({ window });
+  assert.equal([a.now.reboots, Object.keys(metadata.annotations ?? {})], [{ window }, []]);
+  a.close();
+});
+
 test('an API address that is invalid for the network is skipped and reported, and the rest is still adopted', async () => {
   const { store, client, spec, reported } = await cluster();
   const refusal = invalid('kontiki.io', 'ClusterSettings', 'cluster', [
