@@ -5,8 +5,8 @@ import {
   lineText,
   logSearchPath,
   pageOf,
+  pagingHint,
   removalWarnings,
-  shortTime,
   summaryOf,
 } from '../../machinery/pods/log-search.ts';
 import { withApi } from '../client/api-access.ts';
@@ -64,7 +64,7 @@ export function searchLogs(object: string | undefined, options: SearchOptions): 
     for (const warning of removalWarnings(result)) say(`warning: ${warning}`, stderr);
     if (!isJson) {
       say(`${lines.length === 0 ? `in ${where}: ` : ''}${summaryOf({ ...result, lines }, sinceMs)}`, stderr);
-      if (truncated && result.lines[0]) say(`for earlier lines, use --until ${shortTime(result.lines[0])}`, stderr);
+      if (truncated && result.lines.length > 0) say(pagingHint(result.lines), stderr);
     }
     if (gaps.length > 0) throw commandFailed(gaps.join('; '));
   });

@@ -186,6 +186,15 @@ export function pageOf(lines: FoundLine[]): FoundLine[] {
   return whole.length > 0 ? whole : lines;
 }
 
+/** How to go on from a truncated result, which has lines. If they share one millisecond, a range that ends there repeats them. */
+export function pagingHint(lines: readonly FoundLine[]): string {
+  const first = shortTime(lines[0]!);
+  if (first !== shortTime(lines.at(-1)!)) return `for earlier lines, use --until ${first}`;
+
+  const before = new Date(Date.parse(first) - 1).toISOString();
+  return `more lines may have the time ${first}: raise --tail, or narrow the search; for earlier times, use --until ${before}`;
+}
+
 export const lineText = (line: FoundLine): string => `${shortTime(line)} ${originText(line)} ${line.text}`;
 
 /** What was found, and how far back the logs reach. */

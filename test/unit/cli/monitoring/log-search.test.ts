@@ -215,6 +215,15 @@ test('pages neither lose nor repeat a line', async () => {
   assert.equal((first + last).match(/\d+$/gm), all);
 });
 
+test('the next page is earlier also if a whole page has one time', async () => {
+  const log = ['a', 'b', 'c', 'd', 'e'].map((text, index) => record(index === 0 ? 1_000 : 1_001, text)).join('');
+  running.push(await podWith('burst-0', 'shop', { 'main.0': [log] }));
+  const last = await logs('jane', 'burst-0', '--tail', '2', '--until', '1h');
+  const first = await logs('jane', 'burst-0', '--tail', '2', '--until', /--until (\S+)/.exec(notes)![1]!);
+  running.pop();
+  assert.equal((first + last).match(/\w$/gm), ['a', 'd', 'e']);
+});
+
 test('after a restore of the namespace, only an administrator gets its earlier logs', async () => {
   const value = Buffer.from(JSON.stringify({ createdUid: shopUid }));
   await it.store.write({ conditions: [], operations: [{ type: 'put', key: `${restoreRecordPrefix}1`, value }] }, signal);
