@@ -21,7 +21,7 @@ export function snapshotText({ file, bytes, sha256, header, records, objects }: 
   const width = Math.max(0, ...kinds.map(([kind]) => kind.length));
   return [
     `${file}: ${what}, checksum verified`,
-    `  size      ${bytes} bytes, sha256 ${sha256}`,
+    `  size      ${bytes} bytes, sha256 ${sha256}, before any encryption`,
     `  cluster   ${header.clusterId}`,
     `  saved     ${header.savedAt} by ${header.nodeName}`,
     `  state     revision ${header.revision}, entry ${header.index} of term ${header.term}`,
