@@ -55,7 +55,7 @@ ${optionTable(recurring)}
 
 A command needs only a kubeconfig, unless its description says otherwise. As with kubectl, that is \`KUBECONFIG\`, else ~/.kube/config, and the options are \`--kubeconfig\`, \`--context\`, \`--cluster\`, \`--user\`, \`--server\` and \`--token\`. \`access\` takes only the first two. \`version\` lists a remote cluster's nodes only if you pass one.
 
-Without these options, root on a node is that cluster's administrator; a worker uses your kubeconfig for what it may not do. There, \`KUBECONFIG\` counts only for \`audit\`, \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`image -n\`, \`logs\`, \`migrate\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\`, \`why\` and \`setup\`, except \`setup backups\`. If your kubeconfig is another cluster's, a note says which is used.
+Without these options, root on a node is that cluster's administrator, in the namespace \`default\`; a worker uses your kubeconfig for what it may not do. There, \`KUBECONFIG\` counts only for \`audit\`, \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`image -n\`, \`logs\`, \`migrate\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\`, \`why\` and \`setup\`, except \`setup backups\`. If your kubeconfig is another cluster's, a note says which is used.
 
 ${sections.join('\n\n')}
 `;
