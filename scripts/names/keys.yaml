@@ -210,6 +210,8 @@ Internal annotations on other objects:
   awaits-owner: [restored object, "its former UID, until it has its owner references again"]
   awaits-status: [imported Job, "it has finished, and is suspended until it has its status again"]
   backup-of-files: [ClusterSettings, "a digest of the `backup` section that was imported from a node's file"]
+  removed-sections:
+    [ClusterSettings, "removed sections that the previous release lacks. They count as empty, so that no file's values return"]
   external-addresses:
     [ClusterSettings, "[names and routed addresses](../reference/behavior/load-balancers.md#external-addresses), as JSON"]
   verified-backups: [ClusterSettings, "the repository and the recovery keys that `kontiki backup verify` has found valid"]

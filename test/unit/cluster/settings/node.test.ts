@@ -154,10 +154,8 @@ test('a removed section that the previous release refuses leaves the spec, and n
   await lead('a', text);
   const a = watchSettingsOn(store, text);
 
-  await patch(null);
-  await client.update(clusterSettings, {
-    metadata: { ...(await client.get(clusterSettings, 'cluster')).metadata, annotations: {} },
-  });
+  const removed = await patch(null);
+  await client.update(clusterSettings, { ...removed, metadata: { ...removed.metadata, annotations: {} } });
   await lead('a', text);
   assert.equal([await spec(), a.now.reboots], [{}, {}]);
 
