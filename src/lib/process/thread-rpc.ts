@@ -14,10 +14,11 @@ const unhurriedMs = 50;
 
 type Handler = (argument: never) => unknown;
 
+/** Keep these keys: after an upgrade, the agent exchanges them with the replication process of the previous release. */
 type Message =
   | { call: number; method: string; argument: unknown }
-  | { responseTo: number; value: unknown }
-  | { responseTo: number; error: { message: string; code: string | undefined } }
+  | { answer: number; value: unknown }
+  | { answer: number; error: { message: string; code: string | undefined } }
   | { notice: string; argument: unknown };
 
 export class ThreadRpc {
@@ -113,8 +114,8 @@ export class ThreadRpc {
     } else if ('notice' in message) {
       this.#handlers[message.notice]?.(message.argument as never);
     } else {
-      const waiting = this.#waiting.get(message.responseTo);
-      this.#waiting.delete(message.responseTo);
+      const waiting = this.#waiting.get(message.answer);
+      this.#waiting.delete(message.answer);
       if (!waiting) return;
       if ('error' in message) waiting.reject(new KontikiError(message.error.code ?? 'Failed', message.error.message));
       else waiting.resolve(message.value);
@@ -126,10 +127,10 @@ export class ThreadRpc {
       const handler = this.#handlers[method];
       if (!handler) throw new KontikiError('UnknownMethod', `no handler for ${method}`);
       const value = await handler(argument as never);
-      this.#post({ responseTo: call, value }, !this.#unhurried.includes(method));
+      this.#post({ answer: call, value }, !this.#unhurried.includes(method));
     } catch (error) {
       const { message, code } = { message: errorMessage(error), code: errorCode(error) };
-      this.#post({ responseTo: call, error: { message, code } });
+      this.#post({ answer: call, error: { message, code } });
     }
   }
 }

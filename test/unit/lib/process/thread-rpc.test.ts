@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { mock } from 'node:test';
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
@@ -91,6 +92,20 @@ test('flush sends queued messages before the end of the turn', () => {
     ['one', 'two'],
   );
   port1.close();
+});
+
+test('messages have the keys that the replication process of the previous release uses', async () => {
+  const { port1, port2 } = new MessageChannel();
+  ports.push(port1);
+  const rpc = new ThreadRpc(port1, { double: (value: number) => 2 * value });
+
+  port2.postMessage([{ call: 7, method: 'double', argument: 4 }]);
+  assert.equal(await once(port2, 'message'), [[{ answer: 7, value: 8 }]]);
+
+  const result = rpc.call('status', 1);
+  assert.equal(await once(port2, 'message'), [[{ call: 1, method: 'status', argument: 1 }]]);
+  port2.postMessage([{ answer: 1, value: 'running' }]);
+  assert.is(await result, 'running');
 });
 
 test.run();
