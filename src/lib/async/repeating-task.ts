@@ -14,6 +14,9 @@ export interface RepeatingTaskOptions {
   readonly onError: (error: unknown) => void;
 }
 
+/** The pause after `intervalMs` has thrown. */
+const retryMs = 1_000;
+
 export class RepeatingTask {
   readonly #options: RepeatingTaskOptions;
   #abort: AbortController | undefined;
@@ -52,7 +55,7 @@ export class RepeatingTask {
   }
 
   #loop(signal: AbortSignal): void {
-    const { health, clock, intervalMs, run, onError } = this.#options;
+    const { health, clock, run, onError } = this.#options;
     this.#again = false;
     this.#running = (async () => {
       try {
@@ -66,11 +69,21 @@ export class RepeatingTask {
     })();
     void this.#running.then(() => {
       if (signal.aborted) return;
-      const pauseMs = this.#again ? 0 : typeof intervalMs === 'number' ? intervalMs : intervalMs();
-      this.#timer = clock.setTimer(pauseMs, () => {
+      this.#timer = clock.setTimer(this.#again ? 0 : this.#intervalMs(), () => {
         this.#timer = undefined;
         this.#loop(signal);
       });
     });
+  }
+
+  /** It may depend on the store, which refuses reads during a repair. */
+  #intervalMs(): number {
+    const { intervalMs, onError } = this.#options;
+    try {
+      return typeof intervalMs === 'number' ? intervalMs : intervalMs();
+    } catch (error) {
+      onError(error);
+      return retryMs;
+    }
   }
 }
