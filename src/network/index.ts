@@ -62,6 +62,7 @@ export { type Run, readHostChains } from './firewall/read-host-chains.ts';
 export { removeAddressRules } from './ingress/address-rules.ts';
 export type { AddressHandover } from './ingress/handover.ts';
 export { haproxyFix, haproxyMissing, haproxyProbe } from './ingress/haproxy-program.ts';
+export { removeHaproxySockets } from './ingress/haproxy-sockets.ts';
 export { type KernelFeatures, kernelFix, probeKernel } from './kernel-features.ts';
 export { contains, isPublicIp } from './pod/addresses/ranges.ts';
 export { bridgeName } from './pod/links/bridge.ts';

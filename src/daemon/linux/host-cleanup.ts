@@ -10,7 +10,13 @@ import { realDir } from '../../host/linux/real-path.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
-import { AddressAnnouncer, createNodeNetwork, HostFirewall, removeAddressRules } from '../../network/index.ts';
+import {
+  AddressAnnouncer,
+  createNodeNetwork,
+  HostFirewall,
+  removeAddressRules,
+  removeHaproxySockets,
+} from '../../network/index.ts';
 import { cniSettings } from '../agent/agent-options.ts';
 import { removeMssClamp } from './mss-clamp.ts';
 
@@ -29,6 +35,7 @@ export async function cleanUpHost(config: NodeConfig, logger: Logger): Promise<u
     await attempt(new AddressAnnouncer({ executor, pool, nodeIp: config.nodeIp }).set([]));
     await attempt(new HostFirewall({ executor, dataDir, nodeIp: config.nodeIp, clock: systemClock, logger }).remove());
     await attempt(removeAddressRules(executor));
+    await attempt(removeHaproxySockets(dataDir));
     await attempt(network.stop());
     await attempt(removeMssClamp());
     await attempt(new AppArmor({ executor, logger }).removeProfile());

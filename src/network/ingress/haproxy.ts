@@ -36,6 +36,7 @@ import { cryptArguments, cryptProgram } from './haproxy-passwords.ts';
 import { findHaproxy, runsInstalled } from './haproxy-program.ts';
 import { HaproxySession, notResponding, responseTimeoutMs } from './haproxy-session.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
+import { socketPrefix } from './haproxy-sockets.ts';
 import { type AssignedSpares, withBackendNames } from './haproxy-spares.ts';
 import { root } from './haproxy-streams.ts';
 import { announceSuccessor } from './haproxy-successor.ts';
@@ -116,7 +117,7 @@ export class Haproxy {
     // No longer than the other socket's path, which has a limit.
     const metricsSocket = join(dirname(socket), 'haproxy.sock');
     const ipv6 = existsSync('/proc/net/if_inet6');
-    const inner = `/kontiki-${createHash('sha256').update(options.dataDir).digest('hex').slice(0, 12)}`;
+    const inner = socketPrefix(options.dataDir);
     const dir = join(options.dataDir, 'ingress');
     const user = hasUser() ? {} : { uid: ownUid };
     this.settings = { dir, socket, metricsSocket, inner, scripts, systemCaFile, ipv6, ...user, ...traffic };
