@@ -55,8 +55,9 @@ export function rebootPart(node: Needs) {
   node.whileLeading(() => [new RebootReconciler({ ...sources, logger })]);
 
   const exchange: Handlers['POST /cluster/host'] = (report, signal) => exchangeHostReport(sources, report, signal);
+  // The shared store refuses reads during a repair, which also calls this listener.
   const onChange = records(store.local, rebootRecord.key);
-  runOnNode(node, exchange, (listener) => onChange(() => dueNodeIn(store) === identity.nodeName && listener()));
+  runOnNode(node, exchange, (listener) => onChange(() => dueNodeIn(store.local) === identity.nodeName && listener()));
   return { handlers: { ...rebootHandlers(sources), 'POST /cluster/host': exchange } };
 }
 
