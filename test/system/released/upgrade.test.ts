@@ -6,8 +6,10 @@ import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { pathsOf } from '../../../src/config/paths.ts';
+import { versionIn } from '../../../src/lib/version.ts';
 import { trySignal } from '../../../src/local-cluster/peers.ts';
 import { commandOf } from '../../../src/local-cluster/state/state.ts';
+import { isTooOld } from '../../../src/transport/oldest-release.ts';
 import { execute, type Outcome } from '../../support/lab.ts';
 import { releasedDir, unpackPreviousRelease } from '../../support/programs.ts';
 import { SoloNode } from '../../support/solo-node.ts';
@@ -51,6 +53,10 @@ test.before(async () => {
   // This cluster began with 1.0.0, so it has pending defaults.
   execFileSync('tar', ['-C', node.dir, '--zstd', '-xf', join(releasedDir, '0f24e4e4/data.tar.zst')]);
   await node.start(asService);
+
+  // Until its agent has started, the Node has the stored version, which is too old for an upgrade.
+  const nodeVersion = () => node.kubectl('get', 'node', 'solo', '-o', 'jsonpath={.status.nodeInfo.kubeletVersion}');
+  await until(async () => !isTooOld(versionIn(await nodeVersion())!));
 });
 
 test.after(async () => {
