@@ -88,11 +88,16 @@ async function crashAndMovedTag(): Promise<void> {
 async function failedAndSlowMigrations(): Promise<void> {
   const script = 'echo $$V >> /data/runs; while [ $$V = slow -a ! -e /data/go ]; do sleep 1; done; [ $$V != bad ]';
   const services = { migrate: { command: ['sh', '-c', script], volumes }, app: { healthcheck, volumes, depends_on } };
-  const { up, ok, uids, runs } = project('migration', services, { volumes: { data: {} } });
+  const { up, ok, start, uids, runs } = project('migration', services, { volumes: { data: {} } });
   await up(0, '1');
   await up(0, '2');
   const before = await uids('app');
-  await up(1, 'slow', '--timeout', '10s');
+
+  // A timeout could end this release before its migration has started, which would remove it.
+  const command = start('slow');
+  const ended = once(command, 'exit');
+  await runs('migrate', 'slow').finally(() => command.kill('SIGINT'));
+  assert.equal(await ended, [130, null]);
   await up(1, '3', '--timeout', '1s');
   await runs('migrate', 'slow');
 
