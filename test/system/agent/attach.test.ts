@@ -27,6 +27,16 @@ const monitorOf = (pod: Pod): number => parentOf(pidOf(pod))!;
 
 for (const [title, run] of Object.entries(attachCases)) test(title, () => run(lab));
 
+// Not with containerd 1.6.20, which drops what it has not read when a container exits.
+test('a reader that is slow to the end gets the last byte', async () => {
+  await startScript(lab, 'tail', 'read go; head -c 14000000 /dev/zero; printf end', { stdinOnce: true });
+  const session = await attach(lab, 'tail');
+  session.slowDown();
+  session.input('go\n');
+  assert.is((await session.ended).status, 'Success');
+  assert.equal([session.stdout.length, session.stdout.slice(-3)], [14_000_003, 'end']);
+});
+
 test('the last output arrives although the container has left input unread', async () => {
   const pod = await startScript(lab, 'unread', 'read go; head -c 2000000 /dev/zero; printf end');
   const session = await stuckClient(lab, pod);

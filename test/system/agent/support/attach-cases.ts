@@ -48,19 +48,11 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
     assert.ok(Number(await lab.shell('dump', 'wc -c </tmp/sent')) < 24_000_000);
 
     session.resume();
-    await until('the checksum', () => session.stderr.endsWith('\n'));
+    // The checksum can overtake the data, and containerd 1.6.20 drops what it has not read when a container exits.
+    await until('both outputs', () => session.stderr.endsWith('\n') && session.stdoutBytes.length >= 24_000_000);
     session.input('done\n');
     assert.is((await session.ended).status, 'Success');
     assert.is(session.stderr, `${createHash('md5').update(session.stdoutBytes).digest('hex')}  -\n`);
-  },
-
-  async 'a reader that is slow to the end gets the last byte'(lab) {
-    await startScript(lab, 'tail', 'read go; head -c 14000000 /dev/zero; printf end', inputOnce);
-    const session = await attach(lab, 'tail');
-    session.slowDown();
-    session.input('go\n');
-    assert.is((await session.ended).status, 'Success');
-    assert.equal([session.stdout.length, session.stdout.slice(-3)], [14_000_003, 'end']);
   },
 
   async 'a stuck reader does not hide the exit, and later gets all that was written'(lab) {
