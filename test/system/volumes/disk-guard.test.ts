@@ -239,7 +239,9 @@ for (const type of ['ext4', 'xfs'] as const) {
       withVolume(async (on, point) => {
         if (withAgent) on.startAgent();
         using writer = keepWriting(point);
-        for (let left = statfsSync(on.root).bavail * 4_096; left > 0; left -= 64 * mebibyte) on.fill(left);
+        for (let left = statfsSync(on.root).bavail * 4_096; left > lowBytes; left -= 64 * mebibyte) on.fill(left);
+        // A disk that is full before the guard has acted has no share to give, and writers then get ENOSPC.
+        on.fill(lowBytes);
         await allocated(on);
         on.fill();
         await assertStored(on, await writer.stop());
