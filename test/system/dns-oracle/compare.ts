@@ -22,8 +22,10 @@ function agree({ ours, theirs }: Trial, aspect: string): boolean {
   if (ours[aspect] === theirs[aspect]) return true;
   if (!isCut || !['answers', 'additionals'].includes(aspect)) return false;
 
-  // Which records fit depends on their order, and so does their number if their names differ in length.
-  const tolerance = ours.tc === 'true' && /^\S+ srv /.test(theirs.answers!) ? 2 : 0;
+  // Which records fit depends on their order, and so does their number if their names differ in length. An additional AAAA record
+  // takes almost the space of two A records.
+  const hasSrv = /^\S+ srv /.test(theirs.answers!);
+  const tolerance = ours.tc === 'true' && hasSrv ? 2 + recordsIn(theirs.additionals).length / 2 : 0;
   return recordCount(ours) >= recordCount(theirs) - tolerance;
 }
 
