@@ -26,6 +26,7 @@ import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { NewObject } from '../../../../src/machinery/client/client.ts';
 import type { KubeObject, NodeCondition, Pod, PodSpec, PodStatus } from '../../../../src/machinery/kinds/types.ts';
 import { nodes, pods, type Resource } from '../../../../src/machinery/resources/resources.ts';
+import { ifFound } from '../../../../src/machinery/values/status.ts';
 import { withNetDevices } from '../../../../src/network/cni/net-devices.ts';
 import type { PodNetwork } from '../../../../src/network/pod/types.ts';
 import { untilWith } from '../../../support/until.ts';
@@ -232,7 +233,8 @@ export class AgentLab {
   /** Deletes every pod, waits until the host is clean, then releases everything. */
   async close(): Promise<void> {
     for (const { metadata } of (await this.api.list(pods)).items) {
-      await this.api.delete(pods, metadata.name, { namespace: metadata.namespace, gracePeriodSeconds: 0 });
+      // The agent may delete it first.
+      await ifFound(this.api.delete(pods, metadata.name, { namespace: metadata.namespace, gracePeriodSeconds: 0 }));
     }
     if (!this.#agent) await this.startAgent();
     try {
