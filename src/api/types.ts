@@ -39,11 +39,11 @@ import type { AgentQuery } from './upstream/agents.ts';
 import type { NamespaceSizes } from './writes/namespace-sizes.ts';
 import type { StateBudget } from './writes/state-budget.ts';
 
-/** Answers a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
+/** Responds to a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
 export type Explain<HttpResponse = object> = (request: {
   query: URLSearchParams;
   client: Client;
-  /** Undefined if the daemon itself asks. */
+  /** Undefined if the daemon itself is the caller. */
   userName?: string;
   signal: AbortSignal;
 }) => Promise<HttpResponse>;

@@ -37,7 +37,7 @@ export type WireMessage =
   /** All items before `next` were processed. */
   | { kind: 'snapshotAck'; transfer: number; next: number }
   | { kind: 'snapshotAbort'; transfer: number; reason: string }
-  /** Answers the first item when the receiver already has the first `bytes` of the snapshot; `digest` is their SHA-256. */
+  /** Responds to the first item when the receiver already has the first `bytes` of the snapshot; `digest` is their SHA-256. */
   | { kind: 'snapshotResume'; transfer: number; bytes: number; digest: Uint8Array };
 
 const packr = new Packr({ useRecords: false });

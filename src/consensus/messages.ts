@@ -7,11 +7,11 @@ import type { Entry, PeerId, SnapshotMeta } from './types.ts';
 interface Envelope {
   from: PeerId;
   to: PeerId;
-  /** The sender's term. For 'preVote' and a positive answer to it, the term that the candidate would enter. */
+  /** The sender's term. For 'preVote' and a positive response to it, the term that the candidate would enter. */
   term: number;
 }
 
-/** Requests a vote; as 'preVote', asks whether it would be granted. */
+/** Requests a vote; as 'preVote', checks whether it would be granted. */
 export interface VoteRequest extends Envelope {
   type: 'preVote' | 'vote';
   /** The candidate's last entry. */

@@ -37,7 +37,7 @@ export interface CertificateSigner {
   readonly reservedNames: readonly string[];
   /** Parses a request; undefined when it is malformed or not signed with its own key. */
   read(pem: string): Promise<RequestedCertificate | undefined>;
-  /** Returns a PEM. `usages` as in CertificateSigningRequest; `request` tells who has asked for it. */
+  /** Returns a PEM. `usages` as in CertificateSigningRequest; `request` tells who has requested it. */
   sign(
     pem: string,
     options: { usages: readonly string[]; expirationSeconds?: number; request?: { uid: string; username: string } },
@@ -131,7 +131,7 @@ export interface StartControllersOptions {
   readonly onEventFlusher?: (flush: () => Promise<void>) => void;
 }
 
-/** An event that a plan asks to record. */
+/** An event that a plan wants recorded. */
 export interface PlannedEvent {
   type: 'Normal' | 'Warning';
   reason: string;

@@ -14,7 +14,7 @@ import type { ControllerContext } from './context.ts';
 
 /** When a partition heals for a follower first, its writer has this long to reach the quorum too. Then the volume fails over. */
 const writerReconnectMs = 20_000;
-/** How often a controller asks again while it waits for an isolated writer. */
+/** How often a controller queries again while it waits for an isolated writer. */
 export const isolationRecheckMs = 500;
 
 /** The last time that a node was dead (monotonic). `endMs` is missing while it lasts. */

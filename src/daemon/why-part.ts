@@ -98,7 +98,7 @@ export function whyPart(node: PartContext & Needs) {
       orderOf: (secret) => storedOrder(encryption.store.local, secret),
       listAll: ({ group, resource }) => storedList(encryption.store.local, `${group || 'core'}/${resource}`),
       async resolve(name, signal) {
-        // A name without an answer has no address to judge.
+        // A name without a response has no address to judge.
         const found = await host.network.resolve(name, timeoutSignal(clock, lookupTimeoutMs, signal)).catch(() => undefined);
         return found?.filter((ip) => familyOf(ip) === 'IPv4');
       },

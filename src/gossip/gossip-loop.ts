@@ -1,4 +1,4 @@
-/** Runs the gossip protocol: sends heartbeats twice a second, and asks the failure detector for verdicts four times a second. */
+/** Runs the gossip protocol: sends heartbeats twice a second, and polls the failure detector for verdicts four times a second. */
 
 import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import type { Logger } from '../lib/logging/logger.ts';

@@ -132,7 +132,7 @@ export interface Resolved {
   lost: Set<string>;
 }
 
-/** Gives each record its value, unless it has one. `live` is asked first, which shares memory and reads no file. */
+/** Gives each record its value, unless it has one. `live` is tried first, which shares memory and reads no file. */
 export async function withValues(archive: Archive, live: LiveState | undefined, refs: Iterable<RecordRef>): Promise<Resolved> {
   const records = new Map<string, StoreRecord>();
   const changed: RecordRef[] = [];

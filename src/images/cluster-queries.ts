@@ -1,4 +1,4 @@
-/** Asks the API server what the cluster knows about an image. */
+/** Queries the API server for what the cluster knows about an image. */
 import { text as textOf } from 'node:stream/consumers';
 import { socketGet } from '../machinery/client/socket-get.ts';
 import type { StandIn } from '../machinery/pods/stored-images.ts';

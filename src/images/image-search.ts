@@ -1,5 +1,5 @@
 /**
- * Resolves an image name and gets its config. Only the registry knows what a tag points to now, so it is asked for the digest,
+ * Resolves an image name and gets its config. Only the registry knows what a tag points to now, so it is queried for the digest,
  * without the content. Other nodes supply the rest if they can. If the registry is unavailable, the image that the cluster knows
  * by this name is used.
  */

@@ -31,7 +31,7 @@ export interface NodeImages {
   images: ImageStore;
   /** The images that other nodes may pull. Unset: images are not shared. */
   servedImages?: ServedImages;
-  /** Default: the API is asked. */
+  /** Default: the API is queried. */
   isImageNamed?: IsImageNamed;
   /** Unset: the runtime pulls, whatever the free space. */
   imageSpace?: ImageSpace;

@@ -13,7 +13,7 @@ export interface PullProgress {
 
 /** `300 MiB of 1.2 GiB received`. */
 export function pullProgressText({ arrivedBytes, totalBytes, source, isStalled }: PullProgress): string {
-  if (source && totalBytes === 0 && arrivedBytes === 0) return `waiting for an answer from ${source}`;
+  if (source && totalBytes === 0 && arrivedBytes === 0) return `waiting for a response from ${source}`;
 
   const total = totalBytes > 0 ? ` of ${amountText('storage', totalBytes)}` : '';
   const received = `${amountText('storage', arrivedBytes)}${total} received`;

@@ -108,7 +108,7 @@ export class PulledLayers {
     }
   }
 
-  /** Asked once for the pull. */
+  /** Queried once for the pull. */
   async #findPeers(): Promise<LayerPeers | undefined> {
     const { found, isAuthorized, peerClient } = this.#options;
     if (this.#missing.size === 0) return undefined;
@@ -162,7 +162,7 @@ export class PulledLayers {
   #packedLayerOf(download: Download, peers: LayerPeers | undefined, leader: ImagePeer | undefined): PackedLayer {
     const { downloads, clock, logger } = this.#options;
     const { file, wanted } = download;
-    // Set before any other node can ask again.
+    // Set before any other node can repeat its request.
     download.usesRegistry = !leader;
 
     let isComplete = false;

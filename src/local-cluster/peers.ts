@@ -100,7 +100,7 @@ export async function statusOf(peer: LabPeer, timeoutMs = 1_000): Promise<Daemon
   }
 }
 
-/** Waits until the daemon answers. Throws CliError 'NotReady' with the end of its log when it has died or takes too long. */
+/** Waits until the daemon responds. Throws CliError 'NotReady' with the end of its log when it has died or takes too long. */
 export async function statusWhenReady(peer: LabPeer): Promise<DaemonStatus> {
   const deadline = AbortSignal.timeout(startTimeoutMs);
   while (!deadline.aborted && isAlive(peer)) {

@@ -45,7 +45,7 @@ export function planAddresses(plan: Plan, entries: readonly Entry[], target: Tar
     const former = formerAddresses(object, original, entries);
     const addresses = former.filter((ip) => !oldNodes.includes(ip));
     const lost = former.filter((ip) => oldNodes.includes(ip) && !newNodes.includes(ip));
-    if (lost.length > 0) warn(`it answered on the source's nodes (${lost.join(', ')}): point its clients to its new address`);
+    if (lost.length > 0) warn(`it responded on the source's nodes (${lost.join(', ')}): point its clients to its new address`);
     if (addresses.length === 0) continue;
 
     plan.addresses.push({ object: title, addresses });
@@ -119,7 +119,7 @@ function planPool(plan: Plan, entries: readonly Entry[], { pool }: Target): void
   const patch = JSON.stringify({ spec: { loadBalancer: { addresses: [...ranges, ...outside(ranges)] } } });
   plan.commands.push(`kubectl patch clustersettings ${settingsName} --type=merge -p ${quoted(patch)}`);
   if (missing.length > 0)
-    warn(`nothing answers on ${missing.join(', ')} until the pool has them: run the command below, or add --new-addresses`);
+    warn(`nothing responds on ${missing.join(', ')} until the pool has them: run the command below, or add --new-addresses`);
 }
 
 function rangesOf({ resource, object }: Entry): string[] {
@@ -130,7 +130,7 @@ function rangesOf({ resource, object }: Entry): string[] {
     return (spec?.blocks ?? spec?.cidrs ?? []).map(({ cidr, start, stop = start }) => cidr ?? `${start}-${stop}`);
   if (type !== 'configmaps' || metadata.name !== 'kubevip' || metadata.namespace !== 'kube-system') return [];
 
-  // 0.0.0.0 asks kube-vip for DHCP.
+  // 0.0.0.0 requests DHCP from kube-vip.
   const values = Object.entries(data).flatMap(([key, value]) => (/^(cidr|range)-/.test(key) ? value.split(',') : []));
   return values.filter((range) => !range.startsWith('0.0.0.0'));
 }

@@ -49,7 +49,7 @@ export interface Archive {
   entries: Entry[];
   /** Aggregated APIs, whose objects the source does not store. */
   unreadApis: string[];
-  /** The PersistentVolumes that the export was asked to copy. Missing in exports of release 1.0. */
+  /** The PersistentVolumes that the export was told to copy. Missing in exports of release 1.0. */
   wanted?: string[];
   /** Whether any run had `--with-pods`. */
   withPods?: boolean;

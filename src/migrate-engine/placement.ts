@@ -1,4 +1,4 @@
-/** Proposes a node for each imported volume. simulation.ts asks the scheduler, and rejects what it refuses. Pure. */
+/** Proposes a node for each imported volume. simulation.ts queries the scheduler, and rejects what it refuses. Pure. */
 import type { Node, PodSpec } from '../machinery/kinds/types.ts';
 import { isReady } from '../machinery/objects/conditions.ts';
 import { matchesRequired } from '../machinery/pods/node-affinity.ts';

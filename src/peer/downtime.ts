@@ -30,7 +30,7 @@ export function downtimeEnder(
   let announced = files.read(file);
   return (leaseMs) => {
     if (leaseMs === 0 || announced === undefined) return;
-    // It lasts as long as this lease, since the guard may not have asked for that yet.
+    // It lasts as long as this lease, since the guard may not have requested that yet.
     const untilMs = bootClock.monotonicMs() + leaseMs + guardMarginMs;
     const endsEarlier = untilMs < Number(announced);
     // Nobody can replace the pods of the only voter.

@@ -33,6 +33,6 @@ export function nameOwnerSearch({ learned, transport, onFound, clock, logger }: 
     onFound();
   }
 
-  const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'no member answers at the name of --join');
+  const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'no member responds at the name of --join');
   return new RepeatingTask({ health: undefined, clock, intervalMs, run, onError });
 }

@@ -36,7 +36,7 @@ export async function startServices(
   const onBroken = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'stream between nodes failed');
 
   const barrier = new EndpointSyncBarrier({
-    // A witness has no service proxy, so it is not asked.
+    // A witness has no service proxy, so it is not queried.
     living: () => peer.members().flatMap((m) => (m.id === id || holders.isWitness(m.id) || gossip.isDead(m.id) ? [] : m.id)),
     represented: () => representedBy(id, peer.members(), (member) => !gossip.isDead(member)),
     send,
@@ -82,7 +82,7 @@ export async function startServices(
   const serveAgent: ServiceHandler = (_, stream) => forward(stream, agentSocket);
   resumable.handle('agent', forControlPlane('agent', serveAgent));
 
-  // Any member may ask for images. The agent decides what it gets.
+  // Any member may request images. The agent decides what it gets.
   const serveImages: ServiceHandler = (from, stream) => {
     const requester: Requester = { from, to: id, speaksForCluster: holdsState(from) };
     forward(stream, imagesSocket, { header: JSON.stringify(requester) });

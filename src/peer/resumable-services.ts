@@ -118,7 +118,7 @@ export class ResumableServices {
       stream.abandon(new TransportError('NotConnected', `a stream to peer ${peer} could not be resumed`, { peer }, cause));
     const stream: ResumableStream = new ResumableStream(clock, {
       onLost() {
-        // A carrier that is lost before the other end has answered does not extend the wait.
+        // A carrier that is lost before the other end has responded does not extend the wait.
         outage ??= { deadline: clock.setTimer(outageMsMax, abandon), over: new AbortController() };
         const { signal } = outage.over;
         resume?.(signal).catch((error: unknown) => signal.aborted || abandon(error));

@@ -36,7 +36,7 @@ interface Sent {
 export interface CarrierEvents {
   /** The carrier is lost, and the stream waits for `attach` or `abandon`. */
   onLost(): void;
-  /** The other end has answered on a new carrier, or none is needed any more. */
+  /** The other end has responded on a new carrier, or none is needed any more. */
   onSettled(): void;
 }
 

@@ -23,7 +23,7 @@ export function markAlone(files: Files, file: string, alone: boolean): void {
 
 /**
  * The peer thread's side. While this node is the leader and the only Raft member, no other node can commit a write. So before a
- * read, the main thread checks a number in shared memory instead of asking the peer thread.
+ * read, the main thread checks a number in shared memory instead of querying the peer thread.
  */
 export class SoleLeader {
   readonly #shown: Int32Array;

@@ -1,6 +1,6 @@
 /**
  * Which members hold the state. Only they may take part in Raft, copy the state and reach other nodes' agents; a witness may do the first.
- * This node's list may be stale, so before it refuses a member it asks those that it knows to hold the state.
+ * This node's list may be stale, so before it refuses a member it queries those that it knows to hold the state.
  */
 import type { Clock } from '../lib/time/clock.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
@@ -9,12 +9,12 @@ import type { Member } from './peer-protocol.ts';
 
 /** How long a response is cached. */
 const responseMs = 5_000;
-/** How many are asked at once. */
+/** How many are queried at once. */
 const requestsMax = 3;
 
 export interface StateHoldersOptions {
   connected: () => readonly string[];
-  /** Asks `peer` whether `about` holds the state. Undefined when it does not respond. */
+  /** Checks with `peer` whether `about` holds the state. Undefined when it does not respond. */
   request: (peer: string, about: string) => Promise<boolean | undefined>;
   clock: Clock;
 }
@@ -47,7 +47,7 @@ export class StateHolders {
     return this.#recorded.has(peer) || this.#witnesses.has(peer);
   }
 
-  /** Whether a member takes part in consensus, as far as is known now. If unknown, it asks others for a later call. */
+  /** Whether a member takes part in consensus, as far as is known now. If unknown, it queries others for a later call. */
   takesPart(peer: string): boolean {
     if (this.holdsLog(peer)) return true;
     void this.confirm(peer);

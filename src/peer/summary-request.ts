@@ -1,9 +1,9 @@
-/** Asks this node's agent for the summary that heartbeats carry. */
+/** Queries this node's agent for the summary that heartbeats carry. */
 import type { Summary } from '../gossip/agent-summary.ts';
 import type { Host } from '../host/host.ts';
 import { jsonPoller } from '../host/json-poller.ts';
 
-/** By then the leader has declared the node lost. The agent is asked again on a new connection. */
+/** By then the leader has declared the node lost. The agent is queried again on a new connection. */
 const timeoutMs = 15_000;
 
 type RequestSummary = (signal: AbortSignal) => Promise<Summary | undefined>;

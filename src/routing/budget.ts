@@ -22,7 +22,7 @@ export class Budget {
   }
 }
 
-/** Made once: an object may go on to ask thousands of times, and each stack trace takes time. */
+/** Made once: an object may go on to exceed it thousands of times, and each stack trace takes time. */
 const tooLarge = new RoutingError(
   'TooLarge',
   `its rules and their settings expand to more than ${sizeText(objectBytesMax, 'amount')}; split it into several objects`,

@@ -75,7 +75,7 @@ export interface Cors {
   maxAgeSeconds: number;
   /** Preflight requests are passed to the pods. */
   asksPods?: true;
-  /** Preflight requests of other origins are answered too, without CORS headers. */
+  /** Preflight requests of other origins get a response too, without CORS headers. */
   answersOthers?: true;
 }
 

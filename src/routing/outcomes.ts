@@ -5,7 +5,7 @@
 import { asHost, isName } from './checked.ts';
 import type { Cause, ClaimedHost, RoutingProblem } from './problems.ts';
 
-/** What a rule asks for. It must be known even if the rest of the rule cannot be read. */
+/** What a rule requests. It must be known even if the rest of the rule cannot be read. */
 export interface Claim {
   hosts: readonly ClaimedHost[];
   /** As text, which is empty without any. */

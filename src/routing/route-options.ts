@@ -30,7 +30,7 @@ export interface CanarySpec {
   total: number;
 }
 
-/** A rule of a snippet. The proxy answers the requests that match, unless the rule only changes their path. */
+/** A rule of a snippet. The proxy responds to the requests that match, unless the rule only changes their path. */
 export interface PathRule {
   when: Condition[];
   backendOptions: BackendOptions;

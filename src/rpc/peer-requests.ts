@@ -44,7 +44,7 @@ type PeerRequest = {
 }[RequestType];
 export type PeerResponse<Type extends RequestType> = { type: Type } & PeerRequests[Type]['response'];
 
-/** With `peer`, a member that cannot be dialed at `address` is asked over its link, or over a connection that it opens. */
+/** With `peer`, a member that cannot be dialed at `address` is queried over its link, or over a connection that it opens. */
 export type SendPeerRequest = (
   address: string,
   request: Uint8Array,
@@ -52,7 +52,7 @@ export type SendPeerRequest = (
 ) => Promise<{ from: string; response: Uint8Array }>;
 
 export interface PeerResponder {
-  /** `id` is the node that was asked: this one, or a worker that forwarded the request. */
+  /** `id` is the node that was queried: this one, or a worker that forwarded the request. */
   respondFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array>;
 }
 

@@ -52,7 +52,7 @@ export class Binder {
     await this.#patchStatus(pod, { conditions, nominatedNodeName: nominatedNodeName || null });
   }
 
-  /** Asks for replicas of the pod's volumes on one of these nodes. An empty list withdraws the request. */
+  /** Requests replicas of the pod's volumes on one of these nodes. An empty list withdraws the request. */
   async requestReplicas({ metadata }: Pod, nodes: readonly string[]): Promise<void> {
     const { client, signal } = this.#options;
     const { namespace = '', name, uid } = metadata;

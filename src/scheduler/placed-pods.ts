@@ -1,7 +1,7 @@
 /**
  * Groups the pods on nodes for rules between pods: by labels, by the rules that they have themselves, and by controller. Replicas are
  * alike, so a rule checks a few hundred groups instead of thousands of pods. Results of selectors are cached until a group appears or
- * disappears, because replicas ask for the same ones.
+ * disappears, because replicas request the same ones.
  */
 
 import type { LabelSelector } from '../machinery/kinds/types.ts';

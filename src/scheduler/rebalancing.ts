@@ -104,7 +104,7 @@ function isMovable({ pod }: PodNeeds, siblings: ReadonlyMap<string, number>): bo
   return count > 1;
 }
 
-/** Asks where the scheduler would put another pod like this one, if this one were gone. */
+/** Computes where the scheduler would put another pod like this one, if this one were gone. */
 function tryMove({ needs, from, targets }: Candidate, cluster: Snapshot): Move | undefined {
   const { pod, owner = '' } = needs;
   const before = { load: loadOf(from), siblings: cluster.placed.ownedBy(owner)?.get(from.name) ?? 0 };

@@ -1,6 +1,6 @@
 /**
  * Refuses a second running instance of a member, as after a VM was cloned. Each transport has its own TLS certificate. When a
- * member presents a new one while it has connections, the instance behind those is asked to sign an objection. After a restart or
+ * member presents a new one while it has connections, the instance behind those is told to sign an objection. After a restart or
  * a power failure nobody can. The clone verifies the objection with its own key, so no other member can forge one.
  */
 import { X509Certificate } from 'node:crypto';

@@ -2,7 +2,7 @@
  * A libp2p stream as a Node.js Duplex, with back-pressure and half-close in both directions; destroying it resets the stream. It
  * ends only when the other side has ended it. A lost connection is an error, never a short file.
  *
- * The stream is never paused: what has arrived waits here, and the other side may send more only when the reader asks for it
+ * The stream is never paused: what has arrived waits here, and the other side may send more only when the reader requests it
  * (stream-window.ts). So a reader of any speed holds at most one window in memory, and delays no other stream of the connection.
  */
 import { Duplex } from 'node:stream';

@@ -198,7 +198,7 @@ export class Link {
     const code = error instanceof TransportError ? error.code : undefined;
     // The node is gone or hangs, so its other connections are dead too.
     if (code === 'Silent') this.#options.abortAll(error);
-    // An inbound connection may belong to a peer that is asking to join over it: it will be a member soon.
+    // An inbound connection may belong to a peer that is joining over it: it will be a member soon.
     else if (code !== 'NotMember' || connection.direction === 'outbound') abortConnection(connection, error);
   }
 

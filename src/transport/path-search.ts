@@ -82,7 +82,7 @@ export class PathSearch {
   async #attempt(): Promise<void> {
     const { dialDirect, dialRelayed, logger, random } = this.#options;
     this.#timer = undefined;
-    // An unanswered direct dial takes seconds, and must not delay the search for a relay.
+    // A direct dial without a response takes seconds, and must not delay the search for a relay.
     const isDirect = this.#path === 'relayed';
     if (!isDirect && this.#isDialing) return;
     if (!isDirect) this.#isDialing = true;

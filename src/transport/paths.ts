@@ -14,7 +14,7 @@ import { Relay } from './relay.ts';
 import type { Services } from './services.ts';
 import type { PeerAddress, PeerId, TransportMember } from './types.ts';
 
-/** The members that one attempt asks to relay. The next attempt draws others. */
+/** The members that one attempt tries as relays. The next attempt draws others. */
 const candidatesMax = 16;
 /** The head start of an address over the next. */
 const staggerMs = 300;
@@ -84,7 +84,7 @@ export class Paths {
     return this.#dialDirect({ id, addresses: [...addresses] }, signal);
   }
 
-  /** A guest has no link that could move later, so a relay is asked as if it were one more address. */
+  /** A guest has no link that could move later, so a relay is tried as if it were one more address. */
   dialGuest(guest: PeerAddress, signal: AbortSignal): Promise<Connection> {
     const dial = (path: string) =>
       path === 'direct' ? this.#dialDirect(guest, signal) : this.#relay.dial(guest.id, this.#candidates(), 0, signal);

@@ -21,7 +21,7 @@ const relayedService = 'relayed';
 
 /** The longest path: a worker, a voter at its site, a witness, a voter at the other site, and a worker there. A longer one is refused. */
 export const relaysMax = 3;
-/** The connections that one member relays at a time. It refuses more, and their sources ask another member. */
+/** The connections that one member relays at a time. It refuses more, and their sources try another member. */
 const forwardedMax = 2_048;
 const headerBytesMax = 1_024;
 /** The timeout of each step: the header, and the TLS handshake. */

@@ -1,5 +1,5 @@
 /**
- * Refuses links to nodes that are too old. Only the running peer is asked: its stored record may date from before its upgrade.
+ * Refuses links to nodes that are too old. Only the running peer is queried: its stored record may date from before its upgrade.
  * A link does not wait for the response, which would delay leases after an outage, unless the node has been refused before.
  */
 import type { Connection } from '@libp2p/interface';
@@ -56,7 +56,7 @@ export class ReleaseCheck {
     return !this.#old.has(member.id);
   }
 
-  /** Asks over a connection of its own. False without a response: the link asks again. */
+  /** Queries over a connection of its own. False without a response: the link tries again. */
   async isTooOldAt(dial: () => Promise<Connection>, signal: AbortSignal): Promise<boolean> {
     const isRetryable = (error: unknown) => errorCode(error) === 'NotMember';
     try {

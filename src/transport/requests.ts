@@ -18,7 +18,7 @@ const requestsMax = 16;
 
 const outcome = { failed: 0, responded: 1 } as const;
 
-/** Asks over an open connection. Rejects with TransportError 'RequestFailed', or the signal's reason. */
+/** Queries over an open connection. Rejects with TransportError 'RequestFailed', or the signal's reason. */
 export async function requestOver(
   connection: Connection,
   request: Uint8Array,

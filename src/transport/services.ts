@@ -1,5 +1,5 @@
 /**
- * Byte streams to named services on other members. The opener sends the service's name as one frame, and the other side answers
+ * Byte streams to named services on other members. The opener sends the service's name as one frame, and the other side responds
  * with a frame of one byte. After that, both ends use the stream freely.
  */
 import type { Duplex } from 'node:stream';

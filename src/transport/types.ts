@@ -12,7 +12,7 @@ export interface PeerAddress {
 export interface TransportMember extends PeerAddress {
   /** For the log. */
   nodeName?: string;
-  /** It is asked to relay only when no other member can, and gossip checks its release. */
+  /** It is used as a relay only when no other member can, and gossip checks its release. */
   isWitness?: boolean;
   /** A worker of a large cluster. This peer leaves the search for a relay to it, and paces the handshakes with it. */
   findsOwnRelay?: boolean;

@@ -31,7 +31,7 @@ export interface Voter {
 }
 
 export interface NodesOptions extends Omit<SimulationOptions, 'client'> {
-  /** The system client: answers go only to callers who may read everything that they name. */
+  /** The system client: responses go only to callers who may read everything that they name. */
   readonly client: () => Client;
   readonly voters: () => Promise<readonly Voter[]>;
 }

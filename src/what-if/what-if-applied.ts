@@ -1,5 +1,5 @@
 /**
- * Answers `kontiki what-if apply`: applies manifests to a copy of the cluster behind the full API, creates the pods that
+ * Responds to `kontiki what-if apply`: applies manifests to a copy of the cluster behind the full API, creates the pods that
  * controllers would, and schedules them. Writes nothing.
  */
 

@@ -1,4 +1,4 @@
-/** Answers `kontiki what-if`: simulates a change with the real scheduler logic on a copy of the cluster. Writes nothing. */
+/** Responds to `kontiki what-if`: simulates a change with the real scheduler logic on a copy of the cluster. Writes nothing. */
 import type { Client } from '../machinery/client/client.ts';
 import type { KubeObject, Pod } from '../machinery/kinds/types.ts';
 import { isUnreachable } from '../machinery/objects/conditions.ts';
@@ -52,7 +52,7 @@ const replicasMax = 10_000;
 
 /**
  * The query has `change`: `fails` or `drain`, with a node in `of`; or `scale`, with `of` such as `deploy/web`, `namespace` and
- * `replicas`. The dashboard also asks for `delete` and `move`.
+ * `replicas`. The dashboard also requests `delete` and `move`.
  */
 export function whatIf(options: WhatIfOptions): (request: QueryRequest) => Promise<WhatIfResponse> {
   return limitConcurrency(async (request) => {

@@ -1,4 +1,4 @@
-/** The kinds that can be asked about, by kubectl's names. */
+/** The kinds that can be explained, by kubectl's names. */
 
 import { helmCharts } from '../machinery/helm/helm-charts.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';

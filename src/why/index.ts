@@ -1,4 +1,4 @@
-/** Answers `kontiki why` with the caller's permissions. */
+/** Responds to `kontiki why` with the caller's permissions. */
 
 import { linesText } from '../lib/text/printable.ts';
 import type { Clock } from '../lib/time/clock.ts';

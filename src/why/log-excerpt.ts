@@ -1,4 +1,4 @@
-/** The end of a log, as answers show it. Pure. */
+/** The end of a log, as explanations show it. Pure. */
 import { stripVTControlCharacters } from 'node:util';
 import { cutText } from '../lib/text/cut-text.ts';
 import type { LogExcerpt } from './explanation.ts';

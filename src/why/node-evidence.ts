@@ -1,4 +1,4 @@
-/** Asks nodes for the evidence about a pod, but only for what the caller could find out with kubectl. See docs/adr/0072-diagnosis.md. */
+/** Queries nodes for the evidence about a pod, but only for what the caller could find out with kubectl. See docs/adr/0072-diagnosis.md. */
 
 import type { Client } from '../machinery/client/client.ts';
 import { type BackendCounters, backendCountersPath, type PodCounters, podCountersPath } from '../machinery/diagnosis/counters.ts';
@@ -18,7 +18,7 @@ const searchTimeoutMs = 2_300;
 const cacheMs = 30_000;
 const verbs = { log: 'get', exec: 'create', portforward: 'create' };
 
-/** Dashboards repeat the search for problems, which asks every node, and looks at a pod of each Service. */
+/** Dashboards repeat the search for problems, which queries every node, and looks at a pod of each Service. */
 export class RecentResponses<T> {
   #sinceMs = 0;
   #responses = new Map<string, T>();
@@ -41,9 +41,9 @@ export class NodeEvidence {
   readonly #callAgent: CallAgent | undefined;
   readonly #signal: AbortSignal;
   readonly #permissions = new Map<string, Promise<boolean>>();
-  /** By pod UID, since Services that share a pod ask at the same time. */
+  /** By pod UID, since Services that share a pod request it at the same time. */
   readonly #listenerRequests = new Map<string, Promise<Evidence>>();
-  /** Nodes that did not respond are not asked again. */
+  /** Nodes that did not respond are not queried again. */
   readonly #silent = new Set<string>();
   readonly #counters: CounterResponses;
   readonly #countersTimeoutMs: number;
@@ -103,7 +103,7 @@ export class NodeEvidence {
     return listeners;
   }
 
-  /** Undefined if unknown. The pod may log the handshake as a bad request, so ask only with a suspicion. */
+  /** Undefined if unknown. The pod may log the handshake as a bad request, so probe only with a suspicion. */
   async speaksTls(pod: Pod, tlsPort: number): Promise<boolean | undefined> {
     const container = pod.status?.containerStatuses?.[0]?.name;
     if (!container || !this.isAvailable || !(await this.maySeeListeners(pod))) return undefined;

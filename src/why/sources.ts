@@ -41,7 +41,7 @@ export interface SourcesOptions {
   /** Set for a search of the whole cluster, which must stay cheap. */
   recentListeners?: Map<string, Listener[] | undefined>;
   recentCounters?: CounterResponses;
-  /** The nodes whose Ingress proxies are asked. The caller need not be allowed to list them. */
+  /** The nodes whose Ingress proxies are queried. The caller need not be allowed to list them. */
   readyNodes?: () => string[];
   /** Has all permissions. If omitted, Nodes are read with the caller's. */
   storedNode?: (name: string) => Node | undefined;

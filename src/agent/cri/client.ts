@@ -19,7 +19,7 @@ export class CriClient {
     this.#socket = endpoint.replace(/^unix:\/\//, '');
   }
 
-  /** Rejects with GrpcError; AgentError 'RuntimeAway' when no container runtime answers there. */
+  /** Rejects with GrpcError; AgentError 'RuntimeAway' when no container runtime responds there. */
   async call<Name extends CallName>(
     name: Name,
     request: RequestOf<Name>,

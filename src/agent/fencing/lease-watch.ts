@@ -22,7 +22,7 @@ const leaseMs = 3_800;
 /** The end of a lease, during which it is polled repeatedly: it may have been renewed, and an overloaded node replies slowly. */
 const lastMs = 400;
 const lastIntervalMs = 100;
-/** Polls begin more often than this, even without answers. A longer gap is a stall of this process. */
+/** Polls begin more often than this, even without responses. A longer gap is a stall of this process. */
 const stallMs = 2_000;
 /**
  * After a stall the daemon has probably renewed the lease, and has this long to say so. It is within the margin of
@@ -176,7 +176,7 @@ function about({ metadata }: Pick<Node, 'metadata'>): Node {
   return { apiVersion: 'v1', kind: 'Node', metadata } as Node;
 }
 
-/** Asks the peer thread through its socket. */
+/** Queries the peer thread through its socket. */
 export function leaseReader(sockets: Sockets, socketPath: string, clock: Clock): LeaseWatchOptions['request'] {
   const poll = jsonPoller({ sockets, socketPath, url: '/lease', clock, timeoutMs: responseTimeoutMs });
   return async () => {

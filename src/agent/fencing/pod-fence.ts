@@ -121,7 +121,7 @@ export class PodFence {
     return dirs.length > 0 ? [...dirs, paths.subPaths, paths.mapped] : [];
   }
 
-  /** Replica leases protect no CSI volume, nor whatever made the pod's author ask for `Stop`. */
+  /** Replica leases protect no CSI volume, nor whatever made the pod's author request `Stop`. */
   #wantedLeases(): readonly string[] {
     const { driverVolumes, mirrors } = this.#parts;
     const pod = this.#context.pod();

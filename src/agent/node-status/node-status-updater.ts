@@ -198,7 +198,7 @@ export class NodeStatusUpdater {
     this.#batch?.cancel();
   }
 
-  /** Removes what the probe has published: other nodes must not probe this one while no agent answers. */
+  /** Removes what the probe has published: other nodes must not probe this one while no agent responds. */
   async withdrawProbe(signal: AbortSignal): Promise<void> {
     if (!probeCondition(this.#node)) return;
     const { client, options } = this.#options;

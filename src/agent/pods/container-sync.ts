@@ -32,7 +32,7 @@ export class ContainerSync {
     this.#options = options;
   }
 
-  /** What the spec asks for, without the starts that are not allowed now. */
+  /** What the spec requests, without the starts that are not allowed now. */
   plan(recordCheck: RecordCheck): PodPlan {
     const { context, parts, setup, runs } = this.#options;
     const { record } = context;

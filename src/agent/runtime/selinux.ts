@@ -1,12 +1,12 @@
-/** The SELinux labels of containers. Kontiki has no policy and labels no files, so it applies only what a pod asks for. */
+/** The SELinux labels of containers. Kontiki has no policy and labels no files, so it applies only what a pod requests. */
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 
 /** The policy lets it use only files that a runtime has labeled for it. */
 const confinedType = 'container_t';
-/** It asks for no confinement, as a container without a label has. Debian's policy lets it start only labeled files. */
+/** It requests no confinement, as a container without a label has. Debian's policy lets it start only labeled files. */
 const unconfinedType = 'spc_t';
 
-/** Undefined if it asks for none. A privileged container gets none, as with containerd. */
+/** Undefined if it requests none. A privileged container gets none, as with containerd. */
 export function selinuxLabelOf({ spec }: Pod, { securityContext: own }: Pick<Container, 'securityContext'>): string | undefined {
   const { user, role, type, level } = own?.seLinuxOptions ?? spec?.securityContext?.seLinuxOptions ?? {};
   if (own?.privileged || type === unconfinedType || !(user || role || type || level)) return undefined;

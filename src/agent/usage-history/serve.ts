@@ -1,4 +1,4 @@
-/** Answers `GET /usage` of the agent. */
+/** Responds to `GET /usage` of the agent. */
 
 import { columnsOf, type UsageColumns, type UsageKind, usageKinds } from '../../machinery/metrics/usage.ts';
 import { badRequest } from '../../machinery/values/status.ts';

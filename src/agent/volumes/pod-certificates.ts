@@ -1,6 +1,6 @@
 /**
  * The certificates in a pod's projected volumes (KEP 4317). The agent creates the key, which never leaves the node, and a
- * PodCertificateRequest, which a signer answers. The signer sets the renewal time.
+ * PodCertificateRequest, which a signer fulfills. The signer sets the renewal time.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -164,7 +164,7 @@ export class PodCertificates {
     request.release();
     delete state.pending;
     const { conditions = [], certificateChain = '', beginRefreshAt } = response?.status ?? {};
-    // An unanswered request is deleted after a while, and then created again.
+    // A pending request is deleted after a while, and then created again.
     const { type, reason, message } = conditions[0] ?? {};
     if (type === 'Issued') {
       state.current = { key, chain: certificatesIn(certificateChain).join('') };

@@ -1,4 +1,4 @@
-/** Answers access reviews (who am I, may I do this). They are computed, never stored. */
+/** Responds to access reviews (who am I, may I do this). They are computed, never stored. */
 
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { FieldRequirement } from '../../machinery/objects/selectors.ts';

@@ -1,5 +1,5 @@
 /**
- * Decides whose logs a request gets. Agents are asked by the namespace's UID, so a new namespace never gets the logs of an earlier
+ * Decides whose logs a request gets. Agents are queried by the namespace's UID, so a new namespace never gets the logs of an earlier
  * one with its name. Those need the permission for all namespaces: the RoleBindings that once gave access are gone.
  */
 import type { NamespaceScope } from '../../machinery/pods/retained-logs.ts';

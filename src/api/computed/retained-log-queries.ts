@@ -37,7 +37,7 @@ export class RetainedLogQueries {
     ]);
   }
 
-  /** All nodes are asked, since a deleted pod's node is unknown. */
+  /** All nodes are queried, since a deleted pod's node is unknown. */
   async list(user: User, query: URLSearchParams, signal: AbortSignal): Promise<RetainedList> {
     const { scope, namespaceExists } = await logAccess(this.#sources, { user, query }, signal);
     const subjects = subjectsIn(query);

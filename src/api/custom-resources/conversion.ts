@@ -27,7 +27,7 @@ export type WebhookConversion = (
 
 export interface ConversionClient {
   /**
-   * Asks the webhook of `definition` (spec.conversion.webhook) to convert `objects`, all of one version, to `apiVersion`. Returns them in
+   * Calls the webhook of `definition` (spec.conversion.webhook) to convert `objects`, all of one version, to `apiVersion`. Returns them in
    * the same order. Rejects with a StatusError or the signal's reason. The client enforces the time limit.
    */
   convert(

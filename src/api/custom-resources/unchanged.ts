@@ -2,7 +2,7 @@
 
 export type IsUnchanged = (value: unknown, previous: unknown) => boolean;
 
-/** Like `identicalJson`, for a walk that asks at every level. It remembers the changed parts, so that the walk stays linear. */
+/** Like `identicalJson`, for a walk that compares at every level. It remembers the changed parts, so that the walk stays linear. */
 export function unchangedDetector(): IsUnchanged {
   const changed = new Map<object, unknown>();
 

@@ -1,5 +1,5 @@
 /**
- * Finds who asked for a deletion. The write that removes an object is often another's: that of a node after the grace period, or
+ * Finds who requested a deletion. The write that removes an object is often another's: that of a node after the grace period, or
  * of whoever removes the last finalizer. And the cluster deletes objects because their owner, namespace or CRD was deleted.
  */
 

@@ -45,7 +45,7 @@ const responseMs = 5_000;
 /** `kubectl delete` returns before the volume has reached the trash. A volume that takes longer counts as unavailable. */
 const deletionMs = 20_000;
 const pollMs = 100;
-/** How many nodes are asked for their trash at once. */
+/** How many nodes are queried for their trash at once. */
 const nodesAtOnce = 64;
 
 export const volumeKey = (name: string) => `/registry/core/persistentvolumes/${name}`;

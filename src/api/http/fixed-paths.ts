@@ -36,7 +36,7 @@ const openApiV3Root = '/openapi/v3/';
 const openApiDocuments = new DocumentCache();
 const openApiV2Documents = new LatestDocuments();
 const keySetPath = '/openid/v1/jwks';
-/** OpenID Connect Discovery 1.0: lets others verify service account tokens without asking this API. */
+/** OpenID Connect Discovery 1.0: lets others verify service account tokens without querying this API. */
 const openIdConfiguration = {
   issuer,
   jwks_uri: `${issuer}${keySetPath}`,
@@ -82,7 +82,7 @@ export class FixedPaths {
   /** False when there is nothing at this path. */
   async serve(exchange: Exchange): Promise<boolean> {
     const path = exchange.path.length > 1 ? trimTrailingSlashes(exchange.path) : exchange.path;
-    // Kinds may have just been defined through another peer. Without a quorum, this peer answers with what it knows.
+    // Kinds may have just been defined through another peer. Without a quorum, this peer responds with what it knows.
     if (path.startsWith('/apis') || path.startsWith('/openapi')) await this.#quorumFailure(exchange.signal);
     if (path === '/apis' || path === '/openapi/v3' || path === '/openapi/v2') await this.#aggregator.discovery.refresh();
     const discovered = this.#discovery.find(path, exchange);

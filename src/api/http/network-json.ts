@@ -34,7 +34,7 @@ export function networkEventJson({ type, record, revision, event }: ObjectNotice
   // Sent even if empty, because the next change refers to its revision.
   const change = listChange(before, now);
   if (change) return JSON.stringify(change);
-  // Nodes ask each other whether they have seen a slice's revision.
+  // Nodes check with each other whether they have seen a slice's revision.
   const isAwaited = now.kind === 'EndpointSlice' && !namesOnly;
   return isAwaited || contentOf(before) !== contentOf(now) ? JSON.stringify(now) : undefined;
 }

@@ -284,7 +284,7 @@ export async function sendJson(
   await exchange.send(code, contentType, encodeJson(value));
 }
 
-/** Errors are JSON unless the client asked for YAML, or accepts only Protobuf. */
+/** Errors are JSON unless the client requested YAML, or accepts only Protobuf. */
 export async function sendStatus(exchange: Exchange, { status }: StatusError): Promise<void> {
   const retryAfter = status.details?.retryAfterSeconds;
   if (retryAfter !== undefined) exchange.setHeader('retry-after', String(retryAfter));

@@ -41,7 +41,7 @@ export interface UpgradeOptions {
   closing: AbortSignal;
 }
 
-/** Never rejects; always answers or closes the socket. */
+/** Never rejects; always responds or closes the socket. */
 export async function handleUpgrade(
   options: UpgradeOptions,
   upgrade: { request: IncomingMessage; socket: Duplex; head: Buffer },

@@ -40,7 +40,7 @@ const encodedBytesMax = 2 * 1024 * 1024;
 const encodedOverheadBytes = 4 * 1024;
 /** Events that occur together are written in pieces of about this size. */
 const writeBytes = 64 * 1024;
-/** Watches end after this time, or up to twice as long, unless the client asks for another. Clients then continue with a new one. */
+/** Watches end after this time, or up to twice as long, unless the client requests another. Clients then continue with a new one. */
 const timeoutMinMs = 30 * 60_000;
 
 /** A watch without `timeoutSeconds` lasts 30 to 60 minutes, so that a restarted peer's clients do not all reconnect at once. */

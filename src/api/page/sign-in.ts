@@ -113,7 +113,7 @@ export class SignIn {
     await sendJson(exchange, 200, { ended });
   }
 
-  /** An open dashboard asks every few seconds, so this also works without a quorum. */
+  /** An open dashboard polls every few seconds, so this also works without a quorum. */
   async #sendSession(exchange: Exchange, user: User): Promise<void> {
     const secret = this.#secretOf(exchange);
     const hasQuorum = await this.#hasQuorum(exchange.signal);

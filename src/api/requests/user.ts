@@ -20,7 +20,7 @@ export interface User {
 export const systemUser: User = { name: 'system:apiserver', groups: ['system:masters', authenticatedGroup] };
 export const anonymous: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
 
-/** The system user, for writes that `author` has asked for. Without one, they are the cluster's own. */
+/** The system user, for writes that `author` has requested. Without one, they are the cluster's own. */
 export const onBehalfOf = (author: string | undefined): User => (author === undefined ? systemUser : { ...systemUser, author });
 
 export const rootOn = (nodeName: string): string => `root@${nodeName}`;

@@ -6,7 +6,7 @@ import { badRequest, type FieldError, failure, invalid } from '../../machinery/v
 
 /**
  * A request for a pod's stream after routing, authentication and authorization. The pod has a nodeName. The handler owns the socket: it
- * answers the upgrade (WebSocket or SPDY/3.1) or sends an error.
+ * accepts the upgrade (WebSocket or SPDY/3.1) or sends an error.
  */
 export interface PodStreamRequest {
   kind: 'exec' | 'attach' | 'portforward';

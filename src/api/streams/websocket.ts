@@ -20,7 +20,7 @@ const messageBytesMax = 32 * 1024 * 1024;
 const waitingBytesMax = 256 * 1024;
 /**
  * How long the first message waits for the client's pong. kubectl 1.29 to 1.32 and others lose messages that arrive before their
- * channels are set up, and hang if the final one is among them. A client that answers a ping is reading. On a busy host that
+ * channels are set up, and hang if the final one is among them. A client that responds to a ping is reading. On a busy host that
  * takes seconds.
  */
 const readyTimeoutMs = 10_000;
@@ -40,7 +40,7 @@ interface Dialect {
   base64: boolean;
   /** The session ends with a Status. Before v4 it ended with plain text, or nothing after success. */
   statusAtEnd: boolean;
-  /** v5: channels can be half-closed, and nothing is sent until the client has answered a ping. */
+  /** v5: channels can be half-closed, and nothing is sent until the client has responded to a ping. */
   halfClose: boolean;
 }
 
@@ -80,7 +80,7 @@ export function chooseDialect(request: IncomingMessage): { protocol: string; dia
 }
 
 /**
- * Answers the upgrade. `protocol` may contain a slash, which the standard forbids and the library rejects, so it is hidden from the
+ * Accepts the upgrade. `protocol` may contain a slash, which the standard forbids and the library rejects, so it is hidden from the
  * library. StatusError 400 when the request is not a WebSocket handshake.
  */
 export function acceptWebSocket(
@@ -153,7 +153,7 @@ export class WebSocketSession implements ClientSession {
     void this.send(stdout ? channels.stdout : stderr ? channels.stderr : channels.error, Buffer.alloc(0));
   }
 
-  /** Resolves when the client has answered a ping, has disconnected, or takes too long. */
+  /** Resolves when the client has responded to a ping, has disconnected, or takes too long. */
   #responded(): Promise<void> {
     const socket = this.#socket;
     return new Promise((resolve) => {

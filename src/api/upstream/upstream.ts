@@ -51,7 +51,7 @@ export interface Server {
   destination(): Destination;
   /** Default: plain HTTP. */
   tls?: TlsTrust;
-  /** Whether connections to a pod pause in an outage. By default they end at once, so that another pod can be asked. */
+  /** Whether connections to a pod pause in an outage. By default they end at once, so that another pod can be tried. */
   isHeld?: boolean;
 }
 

@@ -14,7 +14,7 @@ export interface LeftOut {
   savedAt: string;
   reason: Unusable['reason'] | 'Missing' | 'Later' | 'OtherMoment' | 'NotInState';
   file?: string;
-  /** The user has asked for this, so the restore is complete without it. */
+  /** The user has requested this, so the restore is complete without it. */
   isIntended: boolean;
 }
 

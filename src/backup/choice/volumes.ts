@@ -111,7 +111,7 @@ export async function backupsOutsideState(
     const isOurs = clusterId === state.clusterId || state.volumeUids.includes(volumeUid);
     if (!isOurs) continue;
 
-    // The user has asked for a time before its first backup, so leaving that volume out is no loss.
+    // The user has requested a time before its first backup, so leaving that volume out is no loss.
     const isIntended = !lastInTime;
     leftOut.push({ claim: claimKey(backup), path, savedAt, reason: isIntended ? 'Later' : 'NotInState', isIntended });
   }

@@ -89,7 +89,7 @@ export async function maintainPoints(target: BackupTarget, options: MaintenanceO
   return outcome;
 }
 
-/** Carries out the reads that the plan asks for, and adds their results to `state`. */
+/** Carries out the reads that the plan requests, and adds their results to `state`. */
 async function readUntilDecided(target: BackupTarget, state: PruneState, { damaged, ...readOptions }: MaintenanceOptions) {
   const options = { depth: 'sizes', depthOf: { state: 'data' }, damaged } as const;
   const withSizes = async (point: CheckedPoint): Promise<CheckedPoint> => {

@@ -243,7 +243,7 @@ export class S3Client {
     return refusalError({ status, headers, body }, context);
   }
 
-  /** It is an outage if the server has answered before, and else a wrong address. */
+  /** It is an outage if the server has responded before, and else a wrong address. */
   #notS3({ statusCode }: IncomingMessage): TargetError {
     const message = `${this.#url.origin} responded with ${statusCode}, but not as an S3 server: ${endpointFix}`;
     return new TargetError('Server', message, { isTransient: this.#wasUp });

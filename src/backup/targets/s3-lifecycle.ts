@@ -12,7 +12,7 @@ const advisedDays = 30;
 /** A rule that keeps old versions for less gets a hint. */
 const safeDaysMin = 7;
 
-/** `sampleKey` names a recent object. It is asked for only if the account may not read whether the bucket is versioned. */
+/** `sampleKey` names a recent object. It is requested only if the account may not read whether the bucket is versioned. */
 export async function examineLifecycle(
   client: S3Client,
   prefix: string,
@@ -22,7 +22,7 @@ export async function examineLifecycle(
 }
 
 async function isVersioned(client: S3Client, sampleKey: () => Promise<string | undefined>): Promise<boolean> {
-  // Many accounts may not ask, and some servers cannot respond.
+  // Many accounts may not read this, and some servers cannot respond.
   const versioning = await client.once({ method: 'GET', key: '', query: { versioning: '' } }).catch(() => '');
   if (rootOf(versioning) === 'VersioningConfiguration') return textsOf(versioning, 'Status')[0] === 'Enabled';
 

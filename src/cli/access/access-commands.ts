@@ -184,7 +184,7 @@ async function revoke(who: string, { yes, issued, ...caller }: Caller & { yes?: 
   stdout.write(linesText([rest]));
 }
 
-/** A node of the previous release has no such list. That fails only a command that asks for it. */
+/** A node of the previous release has no such list. That fails only a command that requests it. */
 async function printIssued(caller: Caller, isRequired: boolean | undefined, textOf: (all: IssuedList) => string): Promise<void> {
   try {
     stdout.write(textOf(await listedIssued(caller)));

@@ -1,4 +1,4 @@
-/** Administrators' calls. On a control-plane node the daemon answers. Elsewhere they go through the API, with the user's kubeconfig. */
+/** Administrators' calls. On a control-plane node the daemon responds. Elsewhere they go through the API, with the user's kubeconfig. */
 
 import { existsSync } from 'node:fs';
 import { pathsOf } from '../../config/config.ts';
@@ -43,7 +43,7 @@ export async function withCluster<R>(options: AccessOptions, use: (call: Cluster
 export const callCluster = <Name extends JsonCall>(options: AccessOptions, name: Name, ...rest: CallArguments<Name>) =>
   withCluster(options, (call) => call(name, ...rest));
 
-/** Like `callCluster`. `argumentsFor` gets the URL at which the caller reaches the API; undefined if this node's daemon answers. */
+/** Like `callCluster`. `argumentsFor` gets the URL at which the caller reaches the API; undefined if this node's daemon responds. */
 export function callClusterAt<Name extends JsonCall>(
   options: AccessOptions,
   name: Name,

@@ -14,7 +14,7 @@ import { CliError } from '../terminal/errors.ts';
 import { type AccessOptions, selectsIdentity } from './api-access.ts';
 import { callCluster } from './cluster-call.ts';
 
-/** Without a quorum, a worker or a witness may wait long for a control-plane node. After this, the files answer. */
+/** Without a quorum, a worker or a witness may wait long for a control-plane node. After this, the files are read. */
 const relayTimeoutMs = 2_000;
 
 export interface LocalState {

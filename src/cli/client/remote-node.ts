@@ -1,4 +1,4 @@
-/** For the commands that ask this host's daemon on a node, and a control-plane node through the API elsewhere. */
+/** For the commands that query this host's daemon on a node, and a control-plane node through the API elsewhere. */
 import { existsSync } from 'node:fs';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';

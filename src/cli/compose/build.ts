@@ -122,7 +122,7 @@ async function importBuild(api: CliSession, request: ImportRequest): Promise<str
   return reference;
 }
 
-/** An image that is deployed is not missing, even if the node that is asked lacks it. */
+/** An image that is deployed is not missing, even if the node that is queried lacks it. */
 async function isMissing(
   api: CliSession,
   found: Converted,

@@ -63,7 +63,7 @@ export function planText(plan: Plan, isFull: boolean): string {
     section('Addresses to keep', kept),
     ...omissions,
     section('Warnings', warnings.map(remarkText)),
-    section('To run before the import, once the source no longer answers on these addresses', commands),
+    section('To run before the import, once the source no longer responds on these addresses', commands),
     section('Problems', problems.map(remarkText)),
   ].join('');
 }

@@ -293,7 +293,7 @@ async function change(
   stdout.write(`${response.message}\n`);
 }
 
-/** A node that was asked to demote itself may restart before it has responded. Throws `error` unless the demotion is recorded. */
+/** A node that was told to demote itself may restart before it has responded. Throws `error` unless the demotion is recorded. */
 async function demotionDespite(error: unknown, name: string, options: AccessOptions): Promise<{ message: string }> {
   const { cause } = error as Error;
   if (errorCode(cause) !== 'ECONNRESET' && !isReason(cause, 'ServiceUnavailable')) throw error;

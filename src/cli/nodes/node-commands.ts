@@ -84,7 +84,7 @@ export function addNodeCommands(program: Command): void {
   withAccess(
     program
       .command('status')
-      .description('show the status of the cluster, and of this node or the one that answers. Prints JSON when piped'),
+      .description('show the status of the cluster, and of this node or the one that responds. Prints JSON when piped'),
   )
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
     .topic('This host', 5)

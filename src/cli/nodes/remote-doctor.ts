@@ -30,7 +30,7 @@ async function examine(api: Api): Promise<Finding[]> {
   // An outage is no time for advice.
   if (list.noQuorum) return [examineQuorum(list.noQuorum, Date.now()), ...problems.filter(({ state }) => state !== 'good')];
 
-  const found = [good('API', `${api.url} answers; each node checks its own host with kontiki doctor`)];
+  const found = [good('API', `${api.url} responds; each node checks its own host with kontiki doctor`)];
   try {
     const checklist = examineChecklist(await callApi(api, 'GET /checklist', [undefined, clusterCheckMs]));
     return [...found, ...problems, ...(await examineBucket(api)), ...checklist];

@@ -62,7 +62,7 @@ const script = `
 /** A host on which nothing has been changed yet. */
 export interface RemoteHost {
   facts: HostFacts;
-  /** `reachedAt`: its IP address at which the cluster can connect to it. Resolves with the node's name when its daemon answers. Throws CliError. */
+  /** `reachedAt`: its IP address at which the cluster can connect to it. Resolves with the node's name when its daemon responds. Throws CliError. */
   install(
     token: string,
     reachedAt: string | undefined,

@@ -1,5 +1,5 @@
 /**
- * Keeps `kontiki reset` from taking the last in-sync replica of a volume. The daemon is stopped by then, so the other nodes are asked. A reset
+ * Keeps `kontiki reset` from taking the last in-sync replica of a volume. The daemon is stopped by then, so the other nodes are queried. A reset
  * that keeps the volumes is part of disaster recovery and continues without a response; one that deletes them does not.
  */
 
@@ -23,7 +23,7 @@ import { commandFailed } from '../terminal/errors.ts';
 
 const timeoutMs = 5_000;
 const namedMax = 4;
-/** How many other nodes are asked: enough to include every control-plane node. */
+/** How many other nodes are queried: enough to include every control-plane node. */
 const nodesMax = 8;
 
 export interface ClusterView {
@@ -73,7 +73,7 @@ function namesOf(replicas: readonly StoredVolume[]): string {
   return listed(names, 'and', namedMax);
 }
 
-/** Asks with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
+/** Queries with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
 export async function queryCluster(config: NodeConfig): Promise<ClusterView | string> {
   const asNode = async () => {
     const own = sourceOfNode(pathsOf(config.dataDir).kubeconfig);
@@ -89,7 +89,7 @@ export async function queryCluster(config: NodeConfig): Promise<ClusterView | st
 
 /** URLs of other members, control-plane nodes first. Their ports are not on this disk, so this node's is assumed. */
 function otherApisOf(config: NodeConfig): string[] {
-  // With a damaged file, only the APIs in the kubeconfigs are asked.
+  // With a damaged file, only the APIs in the kubeconfigs are queried.
   const membership = unlessDamaged(() => readMembershipFile(linuxFiles, config));
   const others = membership?.members.filter(({ nodeName }) => nodeName !== config.nodeName) ?? [];
   const sorted = others.toSorted((a, b) => Number(a.log === 'none') - Number(b.log === 'none'));

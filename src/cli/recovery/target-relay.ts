@@ -20,7 +20,7 @@ import { commandFailed } from '../terminal/errors.ts';
 /** A node sends keepalives, so a longer silence is a lost connection. */
 const silenceMsMax = 6 * keepaliveMs;
 
-/** All requests go to one control-plane node, whichever answers at the API's address. */
+/** All requests go to one control-plane node, whichever responds at the API's address. */
 export class TargetRelay {
   readonly description: TargetDescription;
   readonly #api: Api;

@@ -1,4 +1,4 @@
-/** Asks nodes to back up volumes to the backup target now, and waits for them. */
+/** Requests backups of volumes to the backup target now, and waits for them. */
 import { randomUUID } from 'node:crypto';
 import { poll } from '../../lib/async/poll.ts';
 import { forEachConcurrently } from '../../lib/async/promises.ts';

@@ -54,7 +54,7 @@ function report({ api, ingress, kubeconfigHost }: AddressPlan): void {
   const kubeconfigs = kubeconfigHost
     ? `new kubeconfigs keep the address ${kubeconfigHost}`
     : 'for a kubeconfig with that address: kontiki kubeconfig';
-  if (api?.type === 'virtual') say(`the API answers at ${api.ip}; ${kubeconfigs}`);
+  if (api?.type === 'virtual') say(`the API responds at ${api.ip}; ${kubeconfigs}`);
   if (api?.type === 'external') say(`API: ${reachText(api.reach)}; new kubeconfigs have that address`);
   if (ingress?.type === 'virtual') say(`Ingresses are served at ${ingress.ip}; point your DNS records or your router at it`);
   if (ingress?.type === 'external') say(`Ingresses: ${reachText(ingress.reach)}`);

@@ -77,7 +77,7 @@ async function examine(relay: TargetRelay, place: TargetSettings, clock: Clock):
     if (timeout.aborted) {
       const fix = 'check the host and port of --endpoint, and the firewalls between the nodes and that host';
       throw commandFailed(
-        `on ${nodeName}: ${place.s3.endpoint ?? place.to} did not answer within ${bucketTimeoutMs / 1_000} s: ${fix}`,
+        `on ${nodeName}: ${place.s3.endpoint ?? place.to} did not respond within ${bucketTimeoutMs / 1_000} s: ${fix}`,
         error,
       );
     }

@@ -23,7 +23,7 @@ export function withOutput(command: Command): Command {
   return command.option('-o, --output <format>', 'json');
 }
 
-/** Throws when `-o` asks for anything but JSON. */
+/** Throws when `-o` names anything but JSON. */
 export function wantsJson({ output }: { output?: string }): boolean {
   if (output !== undefined && output !== 'json') throw usageError('-o must be json');
   return output === 'json';

@@ -1,4 +1,4 @@
-/** `kontiki volume evacuate NODE`: asks the volume-copies controller to move all replicas off a node, and waits for it. */
+/** `kontiki volume evacuate NODE`: tells the volume-copies controller to move all replicas off a node, and waits for it. */
 
 import type { Command } from 'commander';
 import { poll } from '../../lib/async/poll.ts';

@@ -1,4 +1,4 @@
-/** Asks the scheduler's filters whether the pods of a volume fit on the node to which it is to move. */
+/** Checks with the scheduler's filters whether the pods of a volume fit on the node to which it is to move. */
 import { errorMessage } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logging/logger.ts';
 import { systemRandom } from '../../lib/random.ts';

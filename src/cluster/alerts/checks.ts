@@ -15,7 +15,7 @@ export interface AlertChecksOptions {
   clock: Clock;
 }
 
-/** A search asks every node, so its result serves for this long. */
+/** A search queries every node, so its result serves for this long. */
 const searchIntervalMs = 60_000;
 /** A slower search is unknown, so that it does not hold up the other alerts. */
 const searchTimeoutMs = 15_000;

@@ -1,6 +1,6 @@
 /**
  * Notifies the receivers of a lost quorum, and of its end. Runs on every control-plane node. The survivors cannot elect a sender.
- * So they act one after another, and each first asks the others what they have sent.
+ * So they act one after another, and each first queries the others for what they have sent.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -40,7 +40,7 @@ export async function defaultsPart(node: PartContext & { encryption: { store: Cl
       node.run(new Reconciler({ name: 'adopted defaults', clock, logger, intervalMs: retryMs, reconcile, failure }));
   }
 
-  // `migrate import` of 1.3.0 asks this, and so does `upgrade check` while a node runs 1.3.0.
+  // `migrate import` of 1.3.0 requests this, and so does `upgrade check` while a node runs 1.3.0.
   const handlers: Handlers<'GET /defaults'> = { 'GET /defaults': async () => ({ pending: [] }) };
   return { handlers };
 }

@@ -75,7 +75,7 @@ export class HistoryReconciler {
   #repairing: Promise<void> = Promise.resolve();
   /** A full disk has erased the history, and no file records that yet. */
   #wasErased = false;
-  /** The nodes still to ask for missing history; undefined while the members are unknown. */
+  /** The nodes still to query for missing history; undefined while the members are unknown. */
   #toQuery: string[] | undefined;
 
   constructor(options: HistoryReconcilerOptions) {
@@ -262,7 +262,7 @@ export class HistoryReconciler {
     return this.#serially(() => this.#queryOthers(signal));
   }
 
-  /** Asks each control-plane node once, until nothing is missing. An unreachable one is asked again. */
+  /** Queries each control-plane node once, until nothing is missing. An unreachable one is queried again. */
   async #queryOthers(signal: AbortSignal): Promise<void> {
     if (!this.#options.status() || !this.#limits() || this.#toQuery?.length === 0) return;
     this.#toQuery = this.peers.filter((peer) => this.#toQuery?.includes(peer) ?? true);
@@ -272,7 +272,7 @@ export class HistoryReconciler {
       } catch (error) {
         signal.throwIfAborted();
         this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
-        // A node whose history directory is unusable refuses, and is not asked again.
+        // A node whose history directory is unusable refuses, and is not queried again.
         if (errorCode(error) !== 'MemberRefused') continue;
       }
       this.#toQuery = this.#toQuery?.filter((other) => other !== peer);

@@ -38,10 +38,10 @@ export interface MemberAdministrationOptions {
   store: ClusterStore;
   nodeHealth: NodeHealth;
   client: Client;
-  /** For the writes that a user has asked for. */
+  /** For the writes that a user has requested. */
   clientFor(author: string): Client;
   status: () => Promise<ConsensusStatus>;
-  /** Asks a connected member. */
+  /** Queries a connected member. */
   sendRequest: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
   /** Revokes the credentials that were on the node's disk, if any. */
   onRemoved?: (nodeName: string, signal: AbortSignal) => Promise<void>;

@@ -253,7 +253,7 @@ export class OwnMembership {
     return undefined;
   }
 
-  /** `members` are those to ask while this node has no state yet. */
+  /** `members` are those to query while this node has no state yet. */
   #watch(members: Member[]): void {
     const { identity, paths, state, onRemoved, onDismissed, host, logger } = this.#options;
     const clock = host.alignedClock;

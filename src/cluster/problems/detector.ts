@@ -16,7 +16,7 @@ export interface StateDetector {
   detect(facts: Facts): Problem[] | Promise<Problem[]>;
 }
 
-/** May ask agents. Runs on request with the caller's permissions, and each minute on the leader if there is a receiver. */
+/** May query agents. Runs on request with the caller's permissions, and each minute on the leader if there is a receiver. */
 export interface SearchDetector {
   name: string;
   /** See `StateDetector`. */

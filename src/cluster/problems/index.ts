@@ -116,7 +116,7 @@ export async function listProblems(explain: Explain, api: Pick<Api, 'client'>, s
   return (await explain({ query, client: api.client(), signal })) as ProblemList;
 }
 
-/** Workers may ask too, so this has no more than an alert: no evidence. */
+/** Workers may request it too, so this has no more than an alert: no evidence. */
 export async function problemsForNodes(explain: Explain, api: Pick<Api, 'client'>, signal: AbortSignal): Promise<ProblemList> {
   const { items, more, unknown } = await listProblems(explain, api, signal);
   return { items: items.map(({ evidence: _, ...problem }) => problem), more, unknown };

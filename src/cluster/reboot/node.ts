@@ -16,7 +16,7 @@ const orderTimeoutMs = 15_000;
 export interface OwnHost {
   /** `checksNeed`: whether to find out `needsReboot`, which can be costly. */
   facts(checksNeed: boolean, signal: AbortSignal): Promise<HostFacts>;
-  /** Asks the init system for a reboot. Rejects if this daemon may not. */
+  /** Requests a reboot from the init system. Rejects if this daemon may not. */
   reboot(signal: AbortSignal): Promise<void>;
 }
 

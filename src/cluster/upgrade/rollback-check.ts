@@ -41,7 +41,7 @@ export async function rollbackProblems(
   await upgradeRecord.update(store, ({ rollbackCheck, ...rest }) => (rollbackCheck === check ? rest : undefined), signal);
 
   return members.flatMap((member) => {
-    const { problem } = responseOf(member) ?? { problem: 'it did not answer in time' };
+    const { problem } = responseOf(member) ?? { problem: 'it did not respond in time' };
     return problem?.split('\n').map((line) => `node ${member.nodeName}: ${line}`) ?? [];
   });
 }

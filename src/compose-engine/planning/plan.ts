@@ -103,6 +103,6 @@ function currentPins(present: KubeObject, { inspections }: VolumePlan): Record<s
   return Object.fromEntries(pinned.map(({ name, image }) => [name, image!]));
 }
 
-/** A note that asks for a Secret is done once the namespace has it. */
+/** A note about a missing Secret is done once the namespace has it. */
 export const isOpen = async ({ client, namespace }: Api, { neededSecret }: Note): Promise<boolean> =>
   !neededSecret || !(await ifAllowed(ifFound(client.get(r.secrets, neededSecret, { namespace }))));

@@ -69,7 +69,7 @@ export async function publishedAddresses({ client, namespace }: Api, objects: re
   return (await Promise.all(found)).flat().filter(({ addresses }) => addresses.length > 0);
 }
 
-/** The Services that also answer at other addresses than those of the nodes with their pods. */
+/** The Services that also respond at other addresses than those of the nodes with their pods. */
 export async function forwardedServices(api: Api, { project, objects }: Converted): Promise<string[]> {
   const pods = await podsOf(api, project);
   const found = publishedIn(objects).map(async ({ metadata: { name }, spec }) => {

@@ -90,7 +90,7 @@ function virtualIpService(service: string): Service {
   return { apiVersion: 'v1', kind: 'Service', metadata: { name, annotations: { [virtualIpOfAnnotation]: service } }, spec };
 }
 
-/** A program may bind to its own name. Replicas find each other by it, but a health check must never ask another pod. */
+/** A program may bind to its own name. Replicas find each other by it, but a health check must never reach another pod. */
 function ownNamesOf(scope: Scope, { services, names, scoped, shared }: Aliases): string[] {
   const checked = new Set(healthTestOf(scope).flatMap((word) => word.toLowerCase().split(/[^\w.-]+/)));
 

@@ -152,7 +152,7 @@ function shortForm(item: Value): Wanted {
   };
 }
 
-/** `selinux` changes nothing, since containers have no label unless they ask for one. */
+/** `selinux` changes nothing, since containers have no label unless they request one. */
 const longKeys = {
   volume: ['subpath', 'nocopy'],
   bind: ['propagation', 'create_host_path', 'selinux'],

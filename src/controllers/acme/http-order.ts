@@ -137,7 +137,7 @@ async function authorize(
 
   const challenge = challenges.find(({ type }) => type === 'http-01');
   if (!challenge) throw new AcmeError(`it offers no HTTP-01 challenge for ${identifier.value}`);
-  // A challenge stays pending at some CAs while they validate it. After an error, a response asks for another try (8.2).
+  // A challenge stays pending at some CAs while they validate it. After an error, a response requests another try (8.2).
   if (error || (!hasResponded && challenge.status !== 'processing')) await ca.post(challenge.url, {}, signal);
   if (error && hasResponded) throw new AcmeError(failure, { isTemporary: true, retryAfterMs: response.retryAfterMs });
   return response;

@@ -192,7 +192,7 @@ export class Orders {
     if (mustWait(one, running())) return waitPollIntervalMs;
 
     this.#running.add(order.target);
-    // The CA is asked only in later steps, once it is clear that the result can be stored.
+    // The CA is contacted only in later steps, once it is clear that the result can be stored.
     await writeOrder(this.#context.client, { ...order, ...started }, signal);
     return 0;
   }

@@ -1,4 +1,4 @@
-/** Asks CAs when to renew (ARI, RFC 9773). So a certificate that its CA revokes is replaced early. */
+/** Queries CAs for when to renew (ARI, RFC 9773). So a certificate that its CA revokes is replaced early. */
 import { createHash, X509Certificate } from 'node:crypto';
 import { errorMessage } from '../../lib/errors.ts';
 import { authorityKeyId } from '../../machinery/access/signing-request.ts';
@@ -39,14 +39,14 @@ export async function certificateId(chain: string): Promise<string | undefined> 
 
 export class RenewalInfo {
   readonly #context: ControllerContext;
-  /** By the target whose certificate it is. A new leader asks again. */
+  /** By the target whose certificate it is. A new leader queries again. */
   readonly #checked = new Map<string, Checked>();
 
   constructor(context: ControllerContext) {
     this.#context = context;
   }
 
-  /** Asks the CA if that is due. A failure keeps the last advice. */
+  /** Queries the CA if that is due. A failure keeps the last advice. */
   async adviceFor(target: string, id: string, directory: string, signal: AbortSignal): Promise<RenewalAdvice> {
     const { clock, logger } = this.#context;
     const last = this.#checked.get(target);

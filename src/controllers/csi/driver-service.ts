@@ -78,7 +78,7 @@ export class DriverServices {
 
   /**
    * Finds the driver's controller service, preferring node `near`. Undefined if no node has one, or if the sidecar `unless` does
-   * the work. Rejects with GrpcError if no candidate answers, and as SideCarFinder.serves does.
+   * the work. Rejects with GrpcError if no candidate responds, and as SideCarFinder.serves does.
    */
   async find(driver: string, { unless, near }: { unless?: SideCar; near?: string | undefined }): Promise<Service | undefined> {
     if (!this.#context.options.callDriver || (unless && (await this.sideCars.serves(driver, unless)))) return undefined;

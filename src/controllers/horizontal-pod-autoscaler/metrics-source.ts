@@ -31,7 +31,7 @@ export interface MetricsSourceOptions {
   signal: AbortSignal;
 }
 
-/** The fields that are used of both groups' answers. */
+/** The fields that are used of both groups' responses. */
 interface MetricValues {
   items?: { value: string; timestamp?: string; windowSeconds?: number; window?: number; describedObject?: { name?: string } }[];
 }

@@ -1,6 +1,6 @@
 /**
  * Selects addresses for LoadBalancer Services. With node addresses, a port routes to only one Service: its current holder,
- * otherwise the first to ask. allocation.ts assigns those of a pool. Pure.
+ * otherwise the first to request it. allocation.ts assigns those of a pool. Pure.
  */
 import { familyOf } from '../../lib/net/addresses.ts';
 import type { EndpointSlice, Node, Pod, Service } from '../../machinery/kinds/types.ts';

@@ -24,7 +24,7 @@ const noImage: StandIn = { isRefused: true };
 
 export function standInFor(podName: string, container: string, objects: NamespaceObjects): StandIn {
   const pod = objects.get(r.pods, podName);
-  // This API server may lag behind the agent's, which asks again.
+  // This API server may lag behind the agent's, which queries again.
   if (!pod) return noImage;
   const owner = revisionOwnerOf(pod);
   if (!owner) return anyImage;

@@ -1,4 +1,4 @@
-/** Answers an agent that asks whether a stored image may stand in for a container's tag. */
+/** Tells an agent whether a stored image may stand in for a container's tag. */
 import { standInFor } from '../../controllers/tag-digests/stand-in.ts';
 import { asBuffer, decodeJson } from '../../lib/text/bytes.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';

@@ -6,7 +6,7 @@ import type { LeaderCalls } from './controller-protocol.ts';
 /** The agent enforces the call's own timeout. */
 const marginMs = 5_000;
 const listTimeoutMs = 10_000;
-/** A registry may be slow, or asked several times, each time after its mirrors. */
+/** A registry may be slow, or queried several times, each time after its mirrors. */
 const registryTimeoutMs = 120_000;
 
 export function driverCalls(

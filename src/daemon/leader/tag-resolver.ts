@@ -1,5 +1,5 @@
 /**
- * Caches the digests of image tags in the store. The leader's own agent asks the registry, because a compromised worker must not decide
+ * Caches the digests of image tags in the store. The leader's own agent queries the registry, because a compromised worker must not decide
  * what other nodes run.
  */
 
@@ -19,7 +19,7 @@ export interface TagResolverOptions {
   logger: Logger;
 }
 
-/** A registry may be slow, and is asked only after its mirrors have failed. */
+/** A registry may be slow, and is queried only after its mirrors have failed. */
 const registryTimeoutMs = 120_000;
 /** Enough for years of images. Beyond it, the oldest is evicted. */
 const cachedMax = 5_000;

@@ -173,7 +173,7 @@ export function memberListPart({ options, paths, identity, transport, peer, host
 
   /** A dead node may still count as connected, and waiting for it would keep its replacement out. */
   function firstResponse(ids: readonly string[]): Promise<Member[] | undefined> {
-    // Without a response, the next run asks again.
+    // Without a response, the next run queries again.
     return Promise.any(ids.map(queryMembers)).catch(() => undefined);
   }
 

@@ -9,7 +9,7 @@ export interface FieldChange {
   after?: unknown;
 }
 
-/** Who asked for a deletion. `user` is empty if the history lacks that request. */
+/** Who requested a deletion. `user` is empty if the history lacks that request. */
 export interface Deleter {
   user: string;
   program: string;

@@ -58,7 +58,7 @@ export function endpointsOf(
   const ofFile = endpoints.map(({ api }) => ({ base: api.replace(/\/v2$/, ''), api, rewrites }));
   const own = { base: origin, api: `${origin}/v2`, rewrites: [] };
   const all: { base: string; api: string; rewrites: readonly Rewrite[] }[] = [...ofConfig, ...ofFile];
-  // As in k3s, the registry keeps its place among the file's endpoints. As the last one, it is asked only for the rewritten name.
+  // As in k3s, the registry keeps its place among the file's endpoints. As the last one, it is queried only for the rewritten name.
   const isOwnEarly = ofFile.slice(0, -1).some(({ api }) => api === own.api);
   const isOwnRewritten = rewrites.length > 0 && ofFile.at(-1)?.api === own.api;
   const before = all.filter((one, index) => {

@@ -70,7 +70,7 @@ export class TransientError extends Error {
 /** The server cannot be reached or is not trusted. */
 export class Unreachable extends TransientError {}
 
-/** The server has answered with status 429. */
+/** The server has responded with status 429. */
 export class RateLimit extends TransientError {}
 
 export class DigestMismatch extends TransientError {}
@@ -131,7 +131,7 @@ export class RegistryResponse implements AsyncDisposable {
    */
   async read(take: (part: Buffer) => boolean): Promise<void> {
     const message = this.#message;
-    // Some proxies compress although they are asked not to. `finished` reports the pipeline's error.
+    // Some proxies compress although they are told not to. `finished` reports the pipeline's error.
     const body: Readable =
       this.headers['content-encoding'] === 'gzip' ? pipeline(message, createGunzip(), () => undefined) : message;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -195,7 +195,7 @@ const tlsFaults: [codes: RegExp, refusal: PullRefusal, remedy: string][] = [
 
 const tlsFaultOf = (cause: unknown) => tlsFaults.find(([codes]) => codes.test(errorCode(cause) ?? ''));
 
-/** Undefined if the registry cannot be reached at all. `hasServed`: it has answered an earlier request. */
+/** Undefined if the registry cannot be reached at all. `hasServed`: it has responded to an earlier request. */
 export function refusalOf(error: TransientError, hasServed: boolean): PullRefusal | undefined {
   if (error instanceof RateLimit) return 'rate-limit';
   if (error instanceof DigestMismatch) return 'damaged';

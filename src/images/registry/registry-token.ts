@@ -58,7 +58,7 @@ export async function requestToken(
   if (!url || !/^https?:$/.test(url.protocol))
     return { why: "the registry's challenge has no valid realm: configure the registry with its token service's URL" };
 
-  // Never send a password unencrypted because a registry asks for it.
+  // Never send a password unencrypted because a registry demands it.
   const isExposed = request.credentials && url.protocol === 'http:' && !request.insecure;
   const credentials = isExposed ? undefined : request.credentials;
   const withheld =

@@ -91,17 +91,17 @@ const triesMax = 5;
 const mirrorTriesMax = 2;
 /** How long a server may be silent. It exceeds the time for connecting, so that the error says which of the two has failed. */
 const firstStallMs = 45_000;
-/** Applies after an attempt that got nothing: a virus scanner or a cache may answer only when it has the whole layer or image. */
+/** Applies after an attempt that got nothing: a virus scanner or a cache may respond only when it has the whole layer or image. */
 const laterStallMs = 300_000;
 const firstPauseMs = 250;
 /** If the registry requests a longer delay, this pull gives up and the pod's back-off applies. */
 const pauseMsMax = 5_000;
-/** Servers that may ask for a token during one request. At one more, access counts as denied. */
+/** Servers that may demand a token during one request. At one more, access counts as denied. */
 const challengersMax = 3;
 
 const manifestAccept = [...manifestTypes, '*/*'].join(', ');
 
-/** The response to a Range request is unusable, so the next attempt asks for the whole blob. */
+/** The response to a Range request is unusable, so the next attempt requests the whole blob. */
 class WrongRange extends TransientError {}
 
 /** Where in the blob the response to a Range request begins. Undefined if its headers contradict each other. */
@@ -230,7 +230,7 @@ export class Registry {
       return true;
     });
     if (position > sizeBytes) throw isRanged ? wrongRange() : this.#tooLarge(path, sizeBytes);
-    // Such a short answer may be the rest, presented as the whole.
+    // Such a short response may be the rest, presented as the whole.
     if (isRanged && position < sizeBytes && !response.headers['content-range']) throw wrongRange();
     if (sink.sizeBytes < sizeBytes) throw new TransientError(`blob ${digest} ends after ${sink.sizeBytes} of ${sizeBytes} bytes`);
   }
@@ -313,7 +313,7 @@ export class Registry {
       const response = await callRegistry(url, request);
       const { origin } = response.url;
       const isChallenge = response.status === 401 && !challengers.has(origin) && challengers.size < challengersMax;
-      // Storage answers an expired signature with 403, and some registries an expired token.
+      // Storage rejects an expired signature with 403, and some registries an expired token.
       const isExpiry = response.status === 403 && mayHaveExpired;
       if (!isChallenge && !isExpiry) {
         session.hasServed ||= response.isOk;
@@ -356,7 +356,7 @@ export class Registry {
     throw this.#refuseImage(responded, { namesServer: true });
   }
 
-  /** The Authorization header that answers a challenge. Another server than the one that was asked gets no credentials. */
+  /** The Authorization header for a challenge. Another server than the one that got the request gets no credentials. */
   async #authorize(requested: URL, { url, headers }: RegistryResponse, signal: AbortSignal): Promise<string | undefined> {
     const { clock, endpoint } = this.#options;
     const credentials = sharesCredentials(requested, url) ? endpoint.credentials : undefined;

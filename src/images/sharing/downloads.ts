@@ -1,7 +1,7 @@
 /**
  * This node's downloads of blobs, which other nodes follow instead of downloading the same at the same time.
  *
- * A node registers its download, and only then asks the others for theirs. So of two nodes at least one learns of the other. It
+ * A node registers its download, and only then queries the others for theirs. So of two nodes at least one learns of the other. It
  * follows a node that uses the registry, or else one of a higher rank. Neither can lead to a cycle.
  */
 import { createHash } from 'node:crypto';
@@ -30,7 +30,7 @@ export class Download {
   readonly secret: string;
   readonly wanted: WantedBlob;
   readonly file: string;
-  /** The ids of the nodes of a higher rank that have asked for it. */
+  /** The ids of the nodes of a higher rank that have requested it. */
   readonly leaders = new Set<string>();
   usesRegistry = false;
   /** Another node may be about to open its file. */
@@ -99,7 +99,7 @@ export class Downloads {
     this.#stored.set(id, wanted.diffId);
   }
 
-  /** Answers a node that is about to download this blob. Undefined: it cannot get it from here. */
+  /** Responds to a node that is about to download this blob. Undefined: it cannot get it from here. */
   offer(id: string, { from, to }: Requester, isStored: (diffId: string) => boolean): DownloadOffer | undefined {
     const download = this.#current.get(id);
     if (!download) {

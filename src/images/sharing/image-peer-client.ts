@@ -55,9 +55,9 @@ export interface LayerPeers {
   own: string;
   /** As of the pull's start. */
   holdersOf(diffId: string): Holder[];
-  /** Asks who has stored this download's layer since, and whose download it can follow. */
+  /** Queries who has stored this download's layer since, and whose download it can follow. */
   offersOf(download: Download, signal: AbortSignal): Promise<{ holders: Holder[]; leader: ImagePeer | undefined }>;
-  /** The node is not followed or asked again. */
+  /** The node is not followed or queried again. */
   exclude(node: ImagePeer): void;
 }
 
@@ -69,7 +69,7 @@ const soughtMax = 16;
 const tagMs = 5_000;
 /** Timeout for other nodes when a registry is available too. */
 export const peerTimeoutMs = 300;
-/** Longer, since nodes that begin the same pull at once are busy, and a missed answer costs a second download. */
+/** Longer, since nodes that begin the same pull at once are busy, and a missed response costs a second download. */
 const downloadTimeoutMs = 2_000;
 
 export class ImagePeerClient {
@@ -148,7 +148,7 @@ export class ImagePeerClient {
 
     const holdersOf = (diffId: string) =>
       found.flatMap(([node, held]) => (held?.present.some((at) => diffIds[at] === diffId) ? [{ node, busy: held.busy }] : []));
-    // A node that does not answer would delay each layer.
+    // A node that does not respond would delay each layer.
     const excluded = new Set<string>();
     const usable = (nodes: readonly ImagePeer[]) => nodes.filter(({ id }) => !excluded.has(id));
     const offersOf = async (download: Download, offersSignal: AbortSignal) => {

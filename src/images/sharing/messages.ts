@@ -12,7 +12,7 @@ import { layersMax } from '../manifest.ts';
 /** The transport service name. */
 export const imagesService = 'images';
 /**
- * Asks the local peer thread for the list of nodes. An optional second word lists nodes, comma-separated, to try even without a
+ * Queries the local peer thread for the list of nodes. An optional second word lists nodes, comma-separated, to try even without a
  * connection. A third names an image, to find nodes that have it.
  */
 export const peersQuery = '?';
@@ -40,7 +40,7 @@ export interface Requester {
 export type ImageQuery =
   /** A normalized name, with tag or digest. `proof`: see accessProof. */
   | { image: string; proof?: string }
-  /** Whether an image of this name exists. Answered only for control-plane nodes. */
+  /** Whether an image of this name exists. Served only for control-plane nodes. */
   | { has: string }
   /** Which of these layers exist, by layerToken. */
   | { layers: string[]; onlyPublic?: boolean }

@@ -32,7 +32,7 @@ export interface OutgoingRequest {
   method?: string;
   /** They also go to the targets of redirects. */
   headers?: OutgoingHttpHeaders;
-  /** The Authorization header. It is asked for again at each redirect. */
+  /** The Authorization header. It is requested again at each redirect. */
   authorizationFor?: (url: URL) => string | undefined;
   body?: string | Uint8Array | undefined;
   /** Also aborts the response. */

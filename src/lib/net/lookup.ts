@@ -3,7 +3,7 @@
  *
  * Such a lookup cannot be cancelled, and Node.js runs only two at a time in a process. With a slow name server, abandoned lookups
  * would fill its queue until every new one times out. So callers share the lookup of a name, a thread runs only one itself, and
- * the others go to a process that can be killed. Answers are not cached.
+ * the others go to a process that can be killed. Results are not cached.
  */
 import dns, { type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';

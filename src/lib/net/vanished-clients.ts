@@ -2,14 +2,14 @@
  * Closes the connections of clients that vanished without a reset, so that their shells and watches end.
  *
  * TCP keepalive covers only idle connections: the kernel retransmits data for 15 minutes, and probes a full receive window for
- * longer. TCP_USER_TIMEOUT would also drop a live client that does not read, such as a pager. So this asks the kernel when it last
+ * longer. TCP_USER_TIMEOUT would also drop a live client that does not read, such as a pager. So this queries the kernel for when it last
  * heard from the client.
  */
 import type { Socket } from 'node:net';
 import { libcFunction } from '../process/libc.ts';
 import type { Clock, Timer } from '../time/clock.ts';
 
-/** A connection is closed after this silence. A live client answers a probe at least every three minutes. */
+/** A connection is closed after this silence. A live client responds to a probe at least every three minutes. */
 export const vanishedAfterMs = 270_000;
 const recheckMs = 1_000;
 const keepalive = { enable: true, initialDelay: 180_000, interval: 10_000, count: 9 };
@@ -37,7 +37,7 @@ export function closeWhenVanished(socket: Socket, clock: Clock, limitMs = vanish
 
     const { silentMs, isUnacknowledged } = contact;
     if (silentMs < limitMs || !isUnacknowledged) checkIn(Math.max(limitMs - silentMs, recheckMs));
-    else socket.destroy(Object.assign(new Error('the client has stopped answering'), { code: 'ETIMEDOUT' }));
+    else socket.destroy(Object.assign(new Error('the client has stopped responding'), { code: 'ETIMEDOUT' }));
   }
 
   socket.setKeepAlive(keepalive);
@@ -45,7 +45,7 @@ export function closeWhenVanished(socket: Socket, clock: Clock, limitMs = vanish
   socket.once('close', () => timer.cancel());
 }
 
-/** Undefined if the socket is closed, or the kernel cannot be asked. Its own timeouts still apply then. */
+/** Undefined if the socket is closed, or the kernel cannot be queried. Its own timeouts still apply then. */
 function lastContact(socket: Socket): { silentMs: number; isUnacknowledged: boolean } | undefined {
   getsockopt ??= libcFunction<GetSockOpt>('getsockopt', ['int32', 'int32', 'int32', 'pointer', 'pointer']);
   const fd = (socket as { _handle?: { fd: number } })._handle?.fd ?? -1;

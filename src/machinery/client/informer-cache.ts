@@ -120,7 +120,7 @@ export class InformerCache<T extends KubeObject> {
         // A list would only add to the load of a server that has no time for a watch.
         const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
-        // The watch may end before it has sent the deletions. The server answers 404 only after a barrier.
+        // The watch may end before it has sent the deletions. The server returns 404 only after a barrier.
         if (this.#lacksCrd(error)) for (const object of this.all()) this.#remove(object);
         const isExpected = (error instanceof StatusError && error.code === 410) || this.#lacksCrd(error);
         // A watch that resumes gives no sign of its success.

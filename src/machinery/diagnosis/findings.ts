@@ -19,7 +19,7 @@ export type PullRefusal =
   | 'denied'
   /** The registry has no such repository or tag. */
   | 'not-found'
-  /** The registry can be reached, but answers with errors or stops answering. */
+  /** The registry can be reached, but responds with errors or stops responding. */
   | 'failing'
   /** The registry lacks a part of the image, or sends it with another digest. */
   | 'damaged'

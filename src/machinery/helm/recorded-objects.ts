@@ -28,7 +28,7 @@ export class RecordedObjects {
     return outlines && outlinesIn(outlines, `the release record ${record.metadata.name}`);
   }
 
-  /** Whether the run had all records that it asked for. If not, it parses them: discard the run's result, and run again. */
+  /** Whether the run had all records that it requested. If not, it parses them: discard the run's result, and run again. */
   async endRun(signal?: AbortSignal): Promise<boolean> {
     const unparsed = this.#unparsed;
     this.#previous = this.#current;

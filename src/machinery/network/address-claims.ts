@@ -1,5 +1,5 @@
 /**
- * Which external addresses and ports a Service asks for, and who asked first (ADR 103). Age alone does not tell: an old Service
+ * Which external addresses and ports a Service requests, and who requested them first (ADR 103). Age alone does not tell: an old Service
  * can be edited. So the API server ranks a claim behind those of the Services that it may collide with. Pure.
  */
 import { canonical } from '../../lib/net/addresses.ts';
@@ -39,7 +39,7 @@ const cache = new WeakMap<Service, Claims>();
 /** For Services that are no longer changed, such as those of an informer. */
 export const cachedClaimsOf = (service: Service): Claims => cache.getOrInsertComputed(service, claimsOf);
 
-/** Whether it asks for, or has, more than a cluster IP and node ports. */
+/** Whether it requests, or has, more than a cluster IP and node ports. */
 export const hasClaims = ({ spec, status }: Service): boolean =>
   spec?.type === 'LoadBalancer' || Boolean(spec?.externalIPs?.length || status?.loadBalancer?.ingress?.length);
 

@@ -1,6 +1,6 @@
 /**
  * Decides who gets the traffic for an address and port (ADR 103). What the cluster has assigned stays with its holder, and any
- * other port goes to the Service that asked first. Nodes, the leader and `upgrade check` all ask here. Pure.
+ * other port goes to the Service that requested it first. Nodes, the leader and `upgrade check` all use this. Pure.
  */
 import { canonical } from '../../lib/net/addresses.ts';
 import type { Node, Service } from '../kinds/types.ts';
@@ -102,7 +102,7 @@ export class AddressHolders {
     return undefined;
   }
 
-  /** What an external IP never takes, however long it has asked. */
+  /** What an external IP never takes, however long it has requested it. */
   #reserved(service: Service, ip: string, port: Port): string | undefined {
     const claim = portClaim(port);
     const nodes = this.#nodesByIp.get(ip);

@@ -1,5 +1,5 @@
 /**
- * Observes to which nodes a DNS name or an IP address leads (ADR 127). Every node answers on the API port with a certificate in its
+ * Observes to which nodes a DNS name or an IP address leads (ADR 127). Every node responds on the API port with a certificate in its
  * own name, so that identifies it, also behind a load balancer or NAT.
  */
 import type { X509Certificate } from 'node:crypto';
@@ -61,9 +61,9 @@ export async function observeApi(host: string, cluster: ObservedCluster, io: Rea
   const at = (some: readonly ProbeResponse[]) => listed(some.map(({ ip }) => hostPort(ip, cluster.apiPort)));
 
   const foreign = responses.filter(({ isForeign }) => isForeign);
-  if (foreign.length > 0) return faulty(reach, 'misdirected', `${at(foreign)} answers with a certificate of another CA`);
+  if (foreign.length > 0) return faulty(reach, 'misdirected', `${at(foreign)} responds with a certificate of another CA`);
   const silent = responses.filter(({ certificates }) => certificates.length === 0);
-  if (silent.length > 0) return faulty(reach, 'silent', `${at(silent)} does not answer`);
+  if (silent.length > 0) return faulty(reach, 'silent', `${at(silent)} does not respond`);
 
   const hasName = (one: X509Certificate) => (isIP(host) ? one.checkIP(host) : one.checkHost(host, { subject: 'never' }));
   const lacking = distinct(responses.flatMap(({ certificates }) => certificates.filter((one) => !hasName(one)).map(nodeOf)));
@@ -86,13 +86,13 @@ export async function observeIngress(host: string, isBalanced: boolean, cluster:
   const unknown = responses.flatMap(({ ip, certificates }) => (certificates.length === 0 ? ip : []));
   const nodes = distinct([...found.ips.flatMap((ip) => ownerOf(ip) ?? []), ...nodesIn(responses)]);
   if (unknown.length > 0 && !isBalanced) {
-    const text = `no node has the address ${listed(unknown)}, or answers on its port ${cluster.apiPort}`;
+    const text = `no node has the address ${listed(unknown)}, or responds on its port ${cluster.apiPort}`;
     return faulty({ ...found, nodes }, 'silent', text);
   }
 
   const reach: Reach = { ...found, nodes, through: unknown.length > 0 ? 'load-balancer' : found.through };
   const closed = found.ips.filter((_, index) => ports.length > 0 && closings[index]);
-  return closed.length > 0 ? faulty(reach, 'silent', `${listed(closed)} does not answer on port ${ports.join(' or ')}`) : reach;
+  return closed.length > 0 ? faulty(reach, 'silent', `${listed(closed)} does not respond on port ${ports.join(' or ')}`) : reach;
 }
 
 export const failsOver = ({ nodes, through }: Reach): boolean => nodes.length > 1 || through !== undefined;

@@ -33,7 +33,7 @@ const listIn = (text = '') => text.split(',').flatMap((item) => item.trim() || [
 
 export const requestIn = (annotations: Annotations): string | undefined => firstOf(annotations, requestKeys);
 
-/** The zero addresses ask kube-vip for DHCP. */
+/** The zero addresses request DHCP from kube-vip. */
 const anyAddress = ['auto', '0.0.0.0', '::'];
 
 function addressesIn(...lists: (string | undefined)[]): string[] {

@@ -1,4 +1,4 @@
-/** What `kontiki compose` asks of Services beyond their spec (docs/adr/0098-compose-virtual-ips.md). Pure. */
+/** What `kontiki compose` requires of Services beyond their spec (docs/adr/0098-compose-virtual-ips.md). Pure. */
 import type { Pod, Service } from '../kinds/types.ts';
 
 /** On a headless Service: the Service whose cluster IP its DNS names resolve to. */

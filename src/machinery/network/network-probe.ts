@@ -10,7 +10,7 @@ export const probeAnnotation = 'kontiki.io/network-probe';
 export const networkConditionType = 'NetworkUnavailable';
 
 export interface ProbeReport {
-  /** The pod IP addresses at which the node answers probes, one of each family. */
+  /** The pod IP addresses at which the node responds to probes, one of each family. */
   ips: string[];
   /** The addresses for a Service in front of `ips`, which each peer sets up for itself. */
   serviceIps?: string[];

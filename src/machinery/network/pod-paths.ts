@@ -4,7 +4,7 @@ import type { Node } from '../kinds/types.ts';
 
 export const podPathsAnnotation = 'kontiki.io/pod-paths';
 
-/** `relay:NODE` is WireGuard through that node. `none`: no path answers. */
+/** `relay:NODE` is WireGuard through that node. `none`: no path responds. */
 export type PodPath = 'direct' | 'vxlan' | 'wireguard' | `relay:${string}` | 'none';
 
 export interface PodPaths {

@@ -15,7 +15,7 @@ export function storageClassOf({ metadata, spec }: Pick<PersistentVolumeClaim, '
   return metadata.annotations?.[classAnnotation] ?? spec?.storageClassName ?? '';
 }
 
-/** False for an empty name too: that asks for no class at all. */
+/** False for an empty name too: that requests no class at all. */
 export function namesNoClass({ metadata, spec }: Pick<PersistentVolumeClaim, 'metadata' | 'spec'>): boolean {
   return spec?.storageClassName == null && metadata.annotations?.[classAnnotation] === undefined;
 }

@@ -2,7 +2,7 @@
 
 export const evidencePath = '/evidence';
 
-/** The API asks only for the parts that its caller may see. */
+/** The API requests only the parts that its caller may see. */
 export interface EvidenceRequest {
   podUid: string;
   container: string;

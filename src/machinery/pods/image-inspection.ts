@@ -1,4 +1,4 @@
-/** How `kontiki compose up` asks a node about an image: with a pod that never starts a container. Pure. */
+/** How `kontiki compose up` queries a node about an image: with a pod that never starts a container. Pure. */
 import { isObject } from '../../lib/collections/json.ts';
 
 /** The agent pulls the image of a pod with this annotation, and reports in the container's status. */

@@ -38,7 +38,7 @@ export interface ResultSize {
   bytes: number;
 }
 
-/** What the API asks an agent. */
+/** The API's request to an agent. */
 export interface NodeSearch {
   scope: NamespaceScope;
   /** KIND/NAME. Empty: all pods. */

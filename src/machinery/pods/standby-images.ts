@@ -8,7 +8,7 @@ import { requiredDigests } from './image-digests.ts';
 
 /**
  * A request on the Node that runs the pods: their uids by target node, as JSON. A node may write its own Node, so on the target it
- * could ask for anyone's pull secrets.
+ * could request anyone's pull secrets.
  */
 export const prefetchAnnotation = 'kontiki.io/prefetch-images';
 /** The StandbyReport of a Node, as JSON. */
@@ -17,7 +17,7 @@ export const standbyAnnotation = 'kontiki.io/standby-images';
 /** A Node lists only so many of its images, the largest. This is the kubelet's limit: more would make every Node large. */
 export const nodeImagesMax = 50;
 
-/** An image as a pod asks for it. */
+/** An image as a pod requests it. */
 export interface PodImage {
   /** Identifies the other fields. A pod's replacement has the same keys. */
   key: string;

@@ -18,7 +18,7 @@ const revisionKinds = new Set([
 export const revisionOwnerOf = ({ metadata }: Pick<KubeObject, 'metadata'>): OwnerReference | undefined =>
   metadata.ownerReferences?.find(({ controller, apiVersion, kind }) => controller && revisionKinds.has(`${apiVersion} ${kind}`));
 
-/** Whether each of these pods asks the registry what a tag points to. */
+/** Whether each of these pods queries the registry for what a tag points to. */
 export function checksTags({ containers = [], initContainers = [], volumes = [] }: Partial<PodSpec> = {}): boolean {
   const policies = [...containers, ...initContainers].map(({ imagePullPolicy }) => imagePullPolicy);
   return [...policies, ...volumes.map(({ image }) => image?.pullPolicy)].includes('Always');

@@ -65,7 +65,7 @@ export interface Schema {
 }
 
 const types = new TypeFile<Schema>('schemas.json');
-/** By the name that was asked for: each write looks up the schemas of all its parts several times. */
+/** By the name that was requested: each write looks up the schemas of all its parts several times. */
 const knownSchemas = new Map<string, Schema>();
 const errorsMax = 50;
 

@@ -14,7 +14,7 @@ export async function listedLookup(list: (resource: Resource) => Promise<readonl
   return ((...named) => objects.get(keyOf(...named))) as Lookup;
 }
 
-/** For one pod: reads only the objects that the decision asks for, each once. */
+/** For one pod: reads only the objects that the decision needs, each once. */
 export async function readOutsideWrite(
   pod: Pod,
   read: (...named: Parameters<typeof keyOf>) => Promise<KubeObject | undefined>,

@@ -85,7 +85,7 @@ export function claimImpliedBy({ metadata, spec = {} }: PersistentVolume): Persi
 const only = (annotations: Annotations | undefined, isKept: (key: string) => boolean): Annotations =>
   Object.fromEntries(Object.entries(annotations ?? {}).filter(([key]) => isKept(key)));
 
-/** The others describe its binding to one volume, or ask for a single backup. */
+/** The others describe its binding to one volume, or request a single backup. */
 export function ownClaimAnnotations({ metadata }: PersistentVolumeClaim): Annotations {
   const isOfBinding = (key: string) => /^(pv|volume|volume\.beta)\.kubernetes\.io\//.test(key) && key !== classAnnotation;
   return only(metadata.annotations, (key) => !isOfBinding(key) && key !== madeWith && key !== backupRequest);

@@ -2,7 +2,7 @@
 import type { PersistentVolume, PersistentVolumeClaim } from '../kinds/kind-types.ts';
 import { localVolumeOf } from './local.ts';
 
-/** The access mode that asks for several nodes, if any. */
+/** The access mode that requests several nodes, if any. */
 export const sharedModeOf = ({ spec }: PersistentVolume | PersistentVolumeClaim): string | undefined =>
   ['ReadWriteMany', 'ReadOnlyMany'].find((mode) => spec?.accessModes?.includes(mode));
 

@@ -1,4 +1,4 @@
-/** Which nodes keep a pod's images: those with a replica of its volumes, and those that were asked to. Pure. */
+/** Which nodes keep a pod's images: those with a replica of its volumes, and those that were told to. Pure. */
 import type { PersistentVolume } from '../kinds/kind-types.ts';
 import type { Node, Pod } from '../kinds/types.ts';
 import { isMirrorPod } from '../pods/mirror-pods.ts';

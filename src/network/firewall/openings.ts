@@ -12,7 +12,7 @@ export interface Openings {
   podPorts: readonly number[];
   /** Ports for other nodes only. */
   nodePorts: { tcp: readonly number[]; udp: readonly number[] };
-  /** UDP ports open to any source. WireGuard answers only known peers, which may be behind NAT. */
+  /** UDP ports open to any source. WireGuard responds only to known peers, which may be behind NAT. */
   wireguardPorts: readonly number[];
   /** CNI plugins attach the pods, through interfaces with unknown names. */
   usesCni: boolean;

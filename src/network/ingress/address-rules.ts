@@ -22,7 +22,7 @@ export async function setListenIps(executor: Executor, wanted: readonly string[]
 }
 
 /**
- * After a handover, packets of the previous node's connections arrive here. They are passed to it unchanged, and it answers the
+ * After a handover, packets of the previous node's connections arrive here. They are passed to it unchanged, and it responds to the
  * client directly. `peers`: that node's IP, by address.
  */
 export async function setHandoverPeers(executor: Executor, peers: ReadonlyMap<string, string>): Promise<void> {

@@ -4,7 +4,7 @@
  *
  * - A path's choice has only its own routes, and then leads to the value of the next shorter path.
  * - A route with a priority can outrank those of longer paths, and of other hosts. Such routes are tried once, before the lookup. A
- *   choice then asks whether the one that matched outranks its own.
+ *   choice then checks whether the one that matched outranks its own.
  */
 import { createHash } from 'node:crypto';
 import type { Condition, Route } from '../../routing/model.ts';

@@ -141,7 +141,7 @@ frontend mirror
 function mirrorLines(mirrors: readonly Mirror[], settings: Pick<HaproxySettings, 'inner'>): string[] {
   const share = ({ part, of }: Mirror) => (part < of ? ` if { rand(${of}) -m int lt ${part} }` : '');
   return [
-    // Answers `Expect: 100-continue`. mirror.lua waits for the rest of the body.
+    // Responds to `Expect: 100-continue`. mirror.lua waits for the rest of the body.
     ...(mirrors.length > 0 ? ['http-request wait-for-body time 30s at-least 1 if { req.hdr(expect) -m found }'] : []),
     ...mirrors.map((one) => `http-request lua.mirror ${one.backend} ${mirrorPath(settings)}${share(one)}`),
   ];

@@ -2,7 +2,7 @@
 import type { Cors } from '../../routing/model.ts';
 import { bounded, format, inChunks, word } from './haproxy-text.ts';
 
-/** Answers preflight requests directly, and adds the allowed origin to each response. */
+/** Responds to preflight requests directly, and adds the allowed origin to each response. */
 export function corsLines(cors: Cors): string[] {
   const { origins, methods, headers, exposed, credentials, maxAgeSeconds, asksPods } = cors;
   const any = origins.some((origin) => origin === '*');

@@ -9,7 +9,7 @@ export const errorPagesFile = 'error-page-lists.lua';
 
 const listName = (pages: readonly ErrorPage[]) => backendName(['error-pages'], pages);
 
-/** `first` must come before the rules that change the request, and `last` after those that answer it. */
+/** `first` must come before the rules that change the request, and `last` after those that respond to it. */
 export function errorPageLines(
   pages: readonly ErrorPage[] | undefined,
   sockets: Pick<HaproxySettings, 'inner'>,

@@ -1,6 +1,6 @@
 /**
  * Generates what happens when a pod closes its connection without a response (ADR 17). If that connection was reused, haproxy would
- * close the client's too, which asks the client to send the request again. `tcp-response` rules run before it decides that. Pure.
+ * close the client's too, which tells the client to send the request again. `tcp-response` rules run before it decides that. Pure.
  */
 import { timeoutMsMax } from './haproxy-settings.ts';
 
@@ -15,7 +15,7 @@ export const retryRules = [
   `http-request set-var(txn.pool) uuid if !${isRepeatable} { req.hdr(expect) -m found }`,
 ];
 
-/** For the defaults of HTTP backends. `accept` leaves the request to haproxy, which repeats it or answers 502. */
+/** For the defaults of HTTP backends. `accept` leaves the request to haproxy, which repeats it or returns 502. */
 export const retryDefaults = `  retry-on conn-failure empty-response
   tcp-response inspect-delay ${timeoutMsMax}
   tcp-response content accept if ${isRepeatable} { txn.conn_retries lt ${retries} } || !{ bc_reused }

@@ -92,7 +92,7 @@ export class Haproxy {
   readonly settings: HaproxySettings;
   /** The configuration of the running process; undefined when it is unknown. */
   #state: HaproxyState | undefined;
-  /** Set from a reload's start until its worker answers. Either worker may get a connection then, and `#state` is that of the old one. */
+  /** Set from a reload's start until its worker responds. Either worker may get a connection then, and `#state` is that of the old one. */
   #replacedWorker: number | undefined;
   /** The last result of `currentServers` that the worker has. */
   #followed: HaproxyState['servers'] | undefined;
@@ -408,7 +408,7 @@ export class Haproxy {
     await this.#requestIfListening(announceSuccessor);
   }
 
-  /** Resolves when the process with this configuration answers. The worker of a new `master` may share it with the old one. */
+  /** Resolves when the process with this configuration responds. The worker of a new `master` may share it with the old one. */
   async #started(state: HaproxyState, master?: number): Promise<void> {
     const { clock } = this.#options;
     const key = keyOf(state);

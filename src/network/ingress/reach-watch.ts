@@ -93,7 +93,7 @@ export class ReachWatch {
     return this.#reach;
   }
 
-  /** Calls `judge`, which must ask for all verdicts that are in use. If these need more watches, it is called again after their lists. */
+  /** Calls `judge`, which must request all verdicts that are in use. If these need more watches, it is called again after their lists. */
   async settled<T>(judge: () => T): Promise<T> {
     const { watches, clock, signal } = this.#options;
     this.#read = new Read();

@@ -1,5 +1,5 @@
 /**
- * Finds the pods at which a connection of the proxy ends, and asks their and the caller's NetworkPolicies. An address may be a pod's,
+ * Finds the pods at which a connection of the proxy ends, and evaluates their and the caller's NetworkPolicies. An address may be a pod's,
  * or one that the kernel forwards to pods: a Service's IP, a node port or a host port. Pure.
  */
 import { isIP } from 'node:net';

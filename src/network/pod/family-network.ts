@@ -39,7 +39,7 @@ export interface FamilyNetworkOptions {
   dataDir: string;
   executor: Executor;
   logger: Logger;
-  /** Uses direct routes to nodes that answer over them. */
+  /** Uses direct routes to nodes that respond over them. */
   direct: boolean;
   /** If set, CNI plugins attach the pods, with addresses in these CIDRs and the nodes' own. */
   pluginRanges?: readonly string[] | undefined;
@@ -65,7 +65,7 @@ export class FamilyNetwork {
   /** The other nodes with a pod CIDR of this family. */
   #peers: readonly Peer[] = [];
   #knowsPeers = false;
-  /** The node IP of each pod CIDR that answered the last check of direct routes. */
+  /** The node IP of each pod CIDR that passed the last check of direct routes. */
   #responding: ReadonlyMap<string, string> = new Map();
   #otherNodes: ReadonlySet<string> = new Set();
   /** The destinations of UDP traffic when flows were last checked. */
@@ -255,7 +255,7 @@ export class FamilyNetwork {
     await this.allocator.rememberDnsAddress(address);
     if (before && before !== address) await this.#dropAddress(before);
     if (address && !(await this.#hasAddress(address))) await this.ip.batch([`address replace ${hostRange(address)} dev lo`]);
-    // An earlier agent's DNS process keeps answering.
+    // An earlier agent's DNS process keeps serving.
     if (!address || address !== before) await this.setDnsListener(undefined);
   }
 

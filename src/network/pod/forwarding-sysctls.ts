@@ -75,7 +75,7 @@ export class ForwardingSysctls {
   }
 
   /**
-   * The conntrack entry of an unanswered SYN keeps its pod, even a dead one. Retransmissions go there too, and so do new
+   * The conntrack entry of an unacknowledged SYN keeps its pod, even a dead one. Retransmissions go there too, and so do new
    * connections that reuse the client's port. The sysctl exists once a rule has loaded conntrack.
    */
   #expireUnrepliedConnections(): Promise<void> {

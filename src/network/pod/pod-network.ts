@@ -169,7 +169,7 @@ class NodePodNetwork implements PodNetwork {
       const tunnels = [...Object.values(tunnelNames), this.#mesh.device];
       started[0]!.sysctls.keep([...bridgeSettings, ...(this.#connects ? tunnels.flatMap(routeAcceptSysctls) : [])], '0');
       const meshSetting = (name: string) => [`/proc/sys/net/ipv4/conf/${this.#mesh.device}/${name}`];
-      // Loose: a peer may send by WireGuard while this node still answers by VXLAN. A relay sends packets back through the same device.
+      // Loose: a peer may send by WireGuard while this node still responds by VXLAN. A relay sends packets back through the same device.
       started[0]!.sysctls.keep(meshSetting('rp_filter'), '2');
       started[0]!.sysctls.keep(meshSetting('send_redirects'), '0');
       for (const { sysctls } of started) await sysctls.reapply();

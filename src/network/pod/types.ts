@@ -56,7 +56,7 @@ export interface ConnectedPod {
 }
 
 /**
- * `auto`: direct routes to neighbors that answer; to other nodes WireGuard if they span several networks, else the tunnel.
+ * `auto`: direct routes to neighbors that respond; to other nodes WireGuard if they span several networks, else the tunnel.
  * `tunnel`: always the tunnel. `wireguard`: encrypted to nodes that have a key, the tunnel to those without one yet.
  */
 export type PodRoutes = 'auto' | 'tunnel' | 'wireguard';
@@ -199,7 +199,7 @@ export interface PodNetwork {
    * Everything else is removed.
    */
   adopt(pods: ReadonlyMap<string, string>): Promise<void>;
-  /** Checks what sends no notification, such as whether neighbours still answer. To be called regularly. */
+  /** Checks what sends no notification, such as whether neighbours still respond. To be called regularly. */
   repair(): Promise<void>;
   /** Restores what another program has changed in the kernel. Leaves correct state alone. */
   restore?(changes: ReadonlySet<KernelChange>): Promise<void>;

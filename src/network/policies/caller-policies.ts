@@ -16,7 +16,7 @@ export class CallerPolicies {
   readonly #namespaces: ReadonlyMap<string, Namespace>;
   readonly #podCidrs: readonly string[];
   readonly #egress = new Map<string, readonly Allowance[] | undefined>();
-  /** Each change of any route's pods asks about all pods again. */
+  /** Each change of any route's pods checks all pods again. */
   readonly #verdicts = new WeakMap<Pod, Map<string, Direction[]>>();
 
   constructor(policies: readonly NetworkPolicy[], namespaces: readonly Namespace[], podCidrs: readonly string[]) {

@@ -105,7 +105,7 @@ function dropped({ hook, by, tunnelPort }: Drop, { hasLegacyTables }: KernelStat
   return proof(tunnelPort ? 'TunnelPortBlocked' : 'FirewallDrop', detail);
 }
 
-/** The ClusterIP fails while its backend answers. */
+/** The ClusterIP fails while its backend responds. */
 function untranslated({ ip, service }: Path, broken: readonly Path[]): Diagnosis | undefined {
   if (!service || broken.some((path) => !path.peer && !path.service && familyOf(path.ip) === familyOf(ip))) return undefined;
   return proof(

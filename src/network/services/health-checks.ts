@@ -1,4 +1,4 @@
-/** Answers load balancer health checks, one port per Service: 200 if this node has ready pods of it, otherwise 503. */
+/** Responds to load balancer health checks, one port per Service: 200 if this node has ready pods of it, otherwise 503. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { Logger } from '../../lib/logging/logger.ts';

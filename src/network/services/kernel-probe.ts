@@ -1,4 +1,4 @@
-/** Asks the kernel of another node for a response, which needs neither its daemon nor its agent, nor CPU time for a process. */
+/** Requests a response from the kernel of another node, which needs neither its daemon nor its agent, nor CPU time for a process. */
 import { connect } from 'node:net';
 import { errorCode } from '../../lib/errors.ts';
 import { familyOf, formatAddress, plus } from '../../lib/net/addresses.ts';

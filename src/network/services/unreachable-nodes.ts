@@ -19,7 +19,7 @@ export interface UnreachableNodesOptions {
   logger: Logger;
 }
 
-/** A node is unreachable if none of these attempts is answered. A stall of this process uses up only one of them. */
+/** A node is unreachable if none of these attempts gets a response. A stall of this process uses up only one of them. */
 const attemptsMax = 5;
 const attemptIntervalMs = 300;
 /** Further nodes are probed in the next rounds. */

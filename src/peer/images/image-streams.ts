@@ -1,4 +1,4 @@
-/** Finds the nodes that an agent may ask for images. */
+/** Finds the nodes that an agent may query for images. */
 import { addAbortSignal } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Host } from '../../host/host.ts';
@@ -18,7 +18,7 @@ export interface ImageStreamsOptions {
   introductions: Pick<Introductions, 'guests' | 'hosts'>;
 }
 
-/** The nodes that can be asked now, plus the named ones without a link. With an image: only nodes that have it, linked or not. */
+/** The nodes that can be queried now, plus the named ones without a link. With an image: only nodes that have it, linked or not. */
 export async function nodesToQuery(
   { transport, members, holdsState, introductions }: ImageStreamsOptions,
   names: readonly string[],

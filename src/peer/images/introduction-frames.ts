@@ -19,9 +19,9 @@ export type Message =
   | { type: 'seek'; number: number; names: string[] }
   /** A worker requests introductions to nodes that have this image. */
   | { type: 'search'; number: number; image: string }
-  /** The number of nodes that were asked to admit it. */
+  /** The number of nodes that were told to admit it. */
   | { type: 'asked'; number: number; count: number }
-  /** Asks whether a node has this image. */
+  /** Queries whether a node has this image. */
   | { type: 'find'; image: string }
   | { type: 'found'; image: string }
   | { type: 'admit'; number: number; guest: Introduced }
@@ -30,7 +30,7 @@ export type Message =
   | { type: 'meet'; number: number; host: Introduced }
   /** The worker cannot reach this host. */
   | { type: 'missed'; host: string }
-  /** Asks a worker to connect to this guest, so that the guest may reach it. */
+  /** Tells a worker to connect to this guest, so that the guest may reach it. */
   | { type: 'call'; guest: string }
   /** The peer is no longer a member. */
   | { type: 'removed'; peer: string };

@@ -1,6 +1,6 @@
 /**
  * Introduces the workers of a large cluster to each other. They have no links (src/records/links.ts), but one may have an image
- * that another needs. The requester asks a control-plane node, which has links to all. That node has the others admit the
+ * that another needs. The requester queries a control-plane node, which has links to all. That node has the others admit the
  * requester as a transport guest, and sends it their addresses. Their traffic then passes through no other node.
  * Nodes are looked up by name, when their Nodes list the image, or else by the image. The requester waits only briefly.
  */
@@ -29,7 +29,7 @@ export interface IntroductionsOptions {
   /** The members, with all addresses at which they may be found. */
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
-  /** Whether this node has an image, as asked by a control-plane node. */
+  /** Whether this node has an image, at the request of a control-plane node. */
   hasImage: (image: string, requester: string) => Promise<boolean>;
   clock: Clock;
   random: Random;
@@ -75,7 +75,7 @@ export class Introductions {
     this.#options = options;
   }
 
-  /** The nodes without a link that can be asked now: the named ones, and those with an open connection. */
+  /** The nodes without a link that can be queried now: the named ones, and those with an open connection. */
   async guests(names: readonly string[]): Promise<NamedPeer[]> {
     const { nodeName, members } = this.#options;
     this.#review();
@@ -158,7 +158,7 @@ export class Introductions {
   /** Introduces a node to hosts of an image that it has not found. */
   #introduceHosts(from: string, { number, image }: Message & { type: 'search' }): void {
     const { transport, members, holdsState, clock, random } = this.#options;
-    // In a full mesh the requester has already asked every node.
+    // In a full mesh the requester has already queried every node.
     if (members().length <= meshMax) return void this.#send(from, { type: 'asked', number, count: 0 });
     const nowMs = clock.monotonicMs();
     for (const [other, { atMs }] of this.#searches) if (nowMs - atMs >= searchMs) this.#searches.delete(other);
@@ -186,7 +186,7 @@ export class Introductions {
     }
   }
 
-  /** Asks the host to admit the guest. Returns false without a link to it. */
+  /** Tells the host to admit the guest. Returns false without a link to it. */
   #admit(host: string, id: string, number: number): boolean {
     const guest = this.#members().byId.get(id);
     return guest !== undefined && host !== id && this.#send(host, { type: 'admit', number, guest });
@@ -252,7 +252,7 @@ export class Introductions {
   #send(to: string, message: Message): boolean {
     const { transport, send } = this.#options;
     if (to !== transport.id) return send(to, frameOf(message));
-    // A control-plane node asks itself.
+    // A control-plane node queries itself.
     this.receive(to, frameOf(message));
     return true;
   }

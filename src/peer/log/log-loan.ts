@@ -2,7 +2,7 @@
  * The main thread of a single voter borrows the end of the log (src/consensus/borrowed-log.ts), which saves a quarter of a write's latency.
  *
  * Message order is the only synchronization. Before any other call to the peer, the main thread returns the log, even if it has only
- * asked for it. A loan that arrives after that is void.
+ * requested it. A loan that arrives after that is void.
  */
 import type { BorrowedLog, ConsensusNode, FileLogStorage, LoanResult, LogLoan, LogStorage } from '../../consensus/index.ts';
 import type { Entry } from '../../consensus/types.ts';

@@ -34,7 +34,7 @@ export interface PlannedVolume {
   isReleased?: boolean;
   formerNode: string;
   size: string;
-  /** A pod used it, so the scheduler will be asked where it goes. */
+  /** A pod used it, so the scheduler will decide where it goes. */
   hadPod: boolean;
   backup?: ListedVolumeBackup;
   /** What its backup was chosen by. A stored plan may lack this field and those below. */

@@ -116,7 +116,7 @@ export class VolumeRestore {
     for (const [planned, facts] of checked) if (facts) await this.#advance(planned, facts, placement).catch(blocks(planned));
   }
 
-  /** A node that has just joined may not have reported its loss yet, so it is asked. */
+  /** A node that has just joined may not have reported its loss yet, so it is queried. */
   async #check(planned: PlannedVolume, volume: PersistentVolume, placement: Placement, ready: string[]): Promise<VolumeFacts> {
     const { api, choices } = this.#restore;
     const path = `/api/v1/nodes/${localVolumeOf(volume)!.node}/proxy/volumes/${planned.name}/stored`;

@@ -178,7 +178,7 @@ async function refill(session: Session, volume: PersistentVolume, node: string, 
   }
 }
 
-/** The PVC whose latest backup is asked for. */
+/** The PVC whose latest backup is requested. */
 async function originalOf(session: Session, { namespace, claim, of = claim }: VolumeRequest): Promise<BackedUpClaim> {
   const { ofPod, filled } = await neighborsOf(session, namespace, of);
   return { ...(await backedUpClaim(session, namespace, of)), neighbors: { ofPod, filled: of === claim ? filled : new Map() } };

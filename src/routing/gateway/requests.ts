@@ -71,7 +71,7 @@ function readRules(
   });
 }
 
-/** The route is refused on each port and host that a parent is asked for, and that none serves. */
+/** The route is refused on each port and host that it requests from a parent, and that none serves. */
 export function listenerOutcomes({ route, attachments }: AttachedRoute): Refused[] {
   const { metadata, spec } = route;
   const guards = (spec.rules ?? []).map(guardsOf).find(Boolean);

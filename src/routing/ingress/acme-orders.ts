@@ -35,9 +35,9 @@ export interface Attempt {
 export interface HttpAttempt extends Attempt {
   /** The order at the CA. It is stored before the CSR is sent, so that no signed certificate is lost. */
   url?: string;
-  /** The CA has been asked to validate all hosts. */
+  /** The CA has been told to validate all hosts. */
   hasResponded?: boolean;
-  /** The CA is not asked again during this time. */
+  /** The CA is not queried again during this time. */
   pause?: { fromMs: number; forMs: number };
 }
 
@@ -70,7 +70,7 @@ export function orderIn(secret: Secret | undefined): Order | undefined {
 export interface OrderStatus extends Pick<Order, 'failure'> {
   /** The host and port. The path of a directory URL may identify a customer. */
   ca: string;
-  /** When the CA is asked again, if the failure has not ended the attempt. */
+  /** When the CA is queried again, if the failure has not ended the attempt. */
   resumesMs?: number | undefined;
 }
 

@@ -90,7 +90,7 @@ const only =
   (value) =>
     value === usual;
 
-/** They tune nginx's own buffers and logs, or ask for what Kontiki does anyway. */
+/** They tune nginx's own buffers and logs, or request what Kontiki does anyway. */
 const needlessAnnotations: Dialect['readers'] = {
   'proxy-buffering': anyValue,
   'proxy-request-buffering': anyValue,

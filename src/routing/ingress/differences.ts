@@ -1,4 +1,4 @@
-/** What Kontiki would not do as the manifests of Ingresses ask. Pure. */
+/** What Kontiki would not do as the manifests of Ingresses specify. Pure. */
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
 import { classNameOf } from '../class-name.ts';

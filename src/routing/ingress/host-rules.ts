@@ -1,4 +1,4 @@
-/** Adds what ingress-nginx's annotations ask of a whole host, once the table has all its paths. Pure. */
+/** Adds what ingress-nginx's annotations require of a whole host, once the table has all its paths. Pure. */
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import { closedBackend } from '../access.ts';
 import { asHost, asPath, asText, type Host } from '../checked.ts';

@@ -371,7 +371,7 @@ export class Table {
     return { ...backendOptions, ...(login && { login: loginOf(login) }), ...(request && { signIn: request.signIn }) };
   }
 
-  /** Without a Service, the backend options must answer or deny all requests. */
+  /** Without a Service, the backend options must respond to or deny all requests. */
   backend(ingress: Ingress, service: Backend['service'], backendOptions: BackendOptions, rewrite?: Rewrite): Id {
     const port = service?.port?.name || service?.port?.number || 0;
     return this.register(ingress, {

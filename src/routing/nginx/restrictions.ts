@@ -26,7 +26,7 @@ const publicPath = /^(= ?\/$|\^\/\??\$$|(= ?|\^~ |~\*? )?\^?\/(\\?\.well-known\/
 /** A choice by host name or scheme, of the front page, or of a CORS preflight. */
 const harmlessCondition =
   /^\( ?\$((http_)?host |(scheme|https|server_port|http_x_forwarded_proto) |(request_)?uri = \/ ?\)|request_method = OPTIONS ?\))/;
-/** A choice by what is asked for, or by the kind of browser. Any other may tell who the client is. */
+/** A choice by what is requested, or by the kind of browser. Any other may tell who the client is. */
 const pageCondition =
   /^\( ?(!?-[defx] |\$((request_)?uri|request_(method|filename)|http_(user_agent|accept\w*|origin|upgrade))\b)/;
 /** Such a target moves requests, and hides none. */

@@ -26,7 +26,7 @@ function refuse(directive: Directive): never {
   );
 }
 
-/** They concern nginx's own logs and files, or ask for what Kontiki does anyway. */
+/** They concern nginx's own logs and files, or request what Kontiki does anyway. */
 const needless = [
   /^(access_log|log_not_found|server_tokens|proxy_intercept_errors|proxy_ssl_verify|ssl_verify_client) off$/,
   /^(proxy_(request_)?buffering|proxy_buffers|proxy_busy_buffers_size|proxy_max_temp_file_size|client_body_buffer_size) /,
@@ -104,7 +104,7 @@ function otherMethods({ args, block = [] }: Directive, budget: Budget): PathRule
 
 const within = (conditions: readonly Condition[], rule: PathRule): PathRule => ({ ...rule, when: [...conditions, ...rule.when] });
 
-/** nginx answers by `return` and `rewrite` before it checks access, whatever their order. */
+/** nginx responds by `return` and `rewrite` before it checks access, whatever their order. */
 function rulesOf(directives: readonly Directive[], budget: Budget): PathRule[] {
   const responses = directives.flatMap((one) => {
     if (one.name === 'return') return returned(one);

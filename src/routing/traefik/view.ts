@@ -53,7 +53,7 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
   else draft.ignoredFields.push(...ignoredFieldsOf(found));
 }
 
-/** Each rule of a route asks again. */
+/** Each rule of a route looks it up again. */
 const ignoredFields = new WeakMap<TlsOption, string[]>();
 
 function ignoredFieldsOf(option: TlsOption): string[] {

@@ -43,7 +43,7 @@ export interface JoinOffer {
 
 /** A peer's request that a worker or a witness forwards, because it has no state to serve it from. */
 export interface ForwardedRequest {
-  /** The peer IDs of the node that was asked, and of the requester. */
+  /** The peer IDs of the node that was queried, and of the requester. */
   asked: string;
   from: string;
   /** Base64. */

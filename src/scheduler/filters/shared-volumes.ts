@@ -39,7 +39,7 @@ const failureOf = (claim: string, node: string): Failure => ({
   unresolvable: true,
 });
 
-/** Whether the PVC asks for several nodes, and has or will get a node-local volume. */
+/** Whether the PVC requests several nodes, and has or will get a node-local volume. */
 export function isSharedClaim(claim: PersistentVolumeClaim, storage: Storage): boolean {
   if (!sharedModeOf(claim)) return false;
   const volume = storage.volume(claim.spec?.volumeName ?? '');

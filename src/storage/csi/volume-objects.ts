@@ -78,7 +78,7 @@ export class VolumeObjects {
     return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString('utf8')]));
   }
 
-  /** The tokens of the pod's service account that the driver asks for, as an attribute or a secret of the volume. */
+  /** The tokens of the pod's service account that the driver requests, as an attribute or a secret of the volume. */
   async tokens(pod: Pod, about: CsiDriver | undefined, signal: AbortSignal): Promise<Record<string, string>> {
     const requests = about?.spec.tokenRequests ?? [];
     if (requests.length === 0) return {};

@@ -136,7 +136,7 @@ async function diskSetting(file: string, name: string): Promise<string | undefin
   return read(device) ?? read(`${device}/..`);
 }
 
-/** The mount table answers while a disk hangs. Unlike its directory, a volume's name has no characters that the table escapes. */
+/** The mount table responds while a disk hangs. Unlike its directory, a volume's name has no characters that the table escapes. */
 export function isReplicated(file: string): boolean {
   const mounts = readFileSync('/proc/self/mountinfo', 'utf8').split('\n');
   return mounts.some((line) => line.includes(`/${basename(file)} `) && line.includes(` - fuse ${mirrorSource} `));

@@ -84,7 +84,7 @@ export class VolumeMoves {
     return copies.openVolume(local.handle);
   }
 
-  /** Answers a node that is about to delete its copy: whether the volume belongs to this node and is on its disk. */
+  /** Responds to a node that is about to delete its copy: whether the volume belongs to this node and is on its disk. */
   async isStored(name: string): Promise<boolean> {
     const { volumes, nodeName, has } = this.#options;
     const volume = volumes.get(undefined, name);
@@ -92,7 +92,7 @@ export class VolumeMoves {
     return local?.node === nodeName && has(local.handle);
   }
 
-  /** Answers a node that is about to replace or delete its copy. StatusError 404 for a volume that is not here. */
+  /** Responds to a node that is about to replace or delete its copy. StatusError 404 for a volume that is not here. */
   async lineage(name: string): Promise<string | undefined> {
     const { volumes, copies } = this.#options;
     const volume = volumes.get(undefined, name);

@@ -65,7 +65,7 @@ function measure(file: string, holder: string): VolumeSpace | undefined {
   };
 }
 
-/** Never asks the replication process, which may hang. Undefined while its replica's file is deleted. */
+/** Never queries the replication process, which may hang. Undefined while its replica's file is deleted. */
 function allocatedBytes(file: string): number | undefined {
   const replica = statSync(join(dirname(dirname(file)), replicasDir, basename(file)), { throwIfNoEntry: false });
   const found = replica ?? (isReplicated(file) ? undefined : statSync(file));

@@ -42,7 +42,7 @@ export interface RequestOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** ServerFailure, or TypeError when no server answers. */
+/** ServerFailure, or TypeError when no server responds. */
 export async function request(
   path: string,
   { method = 'GET', body, type, accept, signal }: RequestOptions = {},

@@ -1,4 +1,4 @@
-/** Asks the server's `what-if` what an action would do. */
+/** Queries the server's `what-if` what an action would do. */
 import { listed } from '../../machinery/values/words.ts';
 import { call } from './call.ts';
 import { type Kind, nameOf } from './kinds.ts';

@@ -1,4 +1,4 @@
-/** Asks the node every few seconds for the session and the quorum. Only this changes the session and the node's state. */
+/** Polls the node every few seconds for the session and the quorum. Only this changes the session and the node's state. */
 import { isUnauthorized, ServerFailure } from './call.ts';
 import { confirmedMs, nodeState } from './connection.ts';
 import { draft } from './draft.ts';
@@ -46,7 +46,7 @@ export function signOut(): Promise<void> {
   return beat();
 }
 
-/** Cancels the previous one, whose answer may be about an earlier session. */
+/** Cancels the previous one, whose response may be about an earlier session. */
 async function beat(): Promise<void> {
   running?.abort();
   clearTimeout(timer);

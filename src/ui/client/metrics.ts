@@ -19,7 +19,7 @@ interface Metrics extends Partial<Measured> {
   containers?: Measured[];
 }
 
-/** Each poll asks the agents of all listed pods or nodes. */
+/** Each poll queries the agents of all listed pods or nodes. */
 const pollIntervalMs = 15_000;
 /** A longer list has no CPU and memory, since each refresh would cost the cluster too much. */
 export const meteredRowsMax = 2_000;

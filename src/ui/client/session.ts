@@ -23,7 +23,7 @@ export interface SessionUser {
 
 export const currentUser = signal<SessionUser | undefined>(undefined);
 
-/** Why nobody is signed in. Undefined while somebody is, and until the node has answered. */
+/** Why nobody is signed in. Undefined while somebody is, and until the node has responded. */
 export const signedOut = signal<{ reason?: string | undefined; isUnconfirmed?: boolean } | undefined>(undefined);
 
 /** Long, since a code is spent even if its response is not awaited. */

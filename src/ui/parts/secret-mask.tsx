@@ -1,4 +1,4 @@
-/** Hides the values in a Secret's YAML until the user asks for them. */
+/** Hides the values in a Secret's YAML until the user requests them. */
 import { useState } from 'preact/hooks';
 import { withoutSecretValues } from '../client/object-text.ts';
 

@@ -10,7 +10,7 @@ import { sentence } from '../parts/plain-text.ts';
 
 const controlPath = '/kontiki/control';
 const settingsPath = '/apis/kontiki.io/v1/clustersettings/cluster';
-/** Each poll asks every agent for its firewall. */
+/** Each poll queries every agent for its firewall. */
 const pollIntervalMs = 60_000;
 /** If the settings keep changing during a dismissal, the conflict is shown. */
 const attemptsMax = 5;

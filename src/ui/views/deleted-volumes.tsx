@@ -4,7 +4,7 @@ import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes
 import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 
-/** Each refresh asks every node. */
+/** Each refresh queries every node. */
 const refreshMs = 30_000;
 
 export function VolumeTrash({ namespace }: { namespace: string | undefined }) {

@@ -15,7 +15,7 @@ import { LogLines } from '../parts/log-lines.tsx';
 import { plainText, sentence } from '../parts/plain-text.ts';
 import { parameter, setParameter } from '../router.ts';
 
-/** Each search asks every node, so it waits for a pause in typing. */
+/** Each search queries every node, so it waits for a pause in typing. */
 const pauseMs = 400;
 /** Earlier lines are in the download. */
 const shownMax = 2_000;

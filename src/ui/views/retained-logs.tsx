@@ -14,7 +14,7 @@ import { shortImage } from '../parts/images.ts';
 import { plainText } from '../parts/plain-text.ts';
 import { Ago } from '../parts/times.tsx';
 
-/** Each refresh asks every node. */
+/** Each refresh queries every node. */
 const refreshMs = 15_000;
 const podsMax = 20;
 const tailLines = 500;

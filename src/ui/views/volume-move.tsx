@@ -13,7 +13,7 @@ import type { Work } from '../client/tasks.ts';
 import { moveVolume } from '../client/writes.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 
-/** Each answer simulates the scheduler. A change of a node is not left to this. */
+/** Each request simulates the scheduler. A change of a node is not left to this. */
 const targetsPollMs = 30_000;
 
 export function VolumeMove({ claim }: { claim: KubeObject }) {

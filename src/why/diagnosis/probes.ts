@@ -50,9 +50,9 @@ export async function probeCause(subject: Subject, kind: ProbeKind): Promise<Cau
     case 'status':
       return statusCause(name, probe.httpGet?.path ?? '/', symptom.status);
     case 'plain-http':
-      return cause('probe-scheme', `${name} uses HTTPS, but the program answers in plain HTTP`, schemeRemedy('HTTP'));
+      return cause('probe-scheme', `${name} uses HTTPS, but the program responds in plain HTTP`, schemeRemedy('HTTP'));
     case 'timeout': {
-      const why = `${name} gets no answer within ${probe.timeoutSeconds ?? 1} s`;
+      const why = `${name} gets no response within ${probe.timeoutSeconds ?? 1} s`;
       return cause('probe-timeout', why, 'raise its timeoutSeconds, or make the check faster');
     }
     case 'refused':
@@ -95,7 +95,7 @@ async function rejectionCause(
 }
 
 function statusCause(name: string, path: string, status: number): Cause | undefined {
-  const why = `the program answers ${name} for ${path} with HTTP ${status}`;
+  const why = `the program responds to ${name} for ${path} with HTTP ${status}`;
   if (status === 404 || status === 405)
     return cause('probe-path', why, remedy('set-probe-path', "set the probe's path to one that the program serves"));
   if (status === 401 || status === 403) return cause('probe-path', why, 'probe a path that is open to all, or set httpHeaders');

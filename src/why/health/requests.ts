@@ -110,11 +110,11 @@ function failureCause(backend: BackendCounters, type: Failure, requests: string)
   switch (type) {
     case 'server-error': {
       const fix = `correct the error that their log shows: kubectl logs service/${service} -n ${namespace}`;
-      return cause('backend-errors', `the pods themselves answered ${requests} with HTTP 5xx`, fix);
+      return cause('backend-errors', `the pods themselves responded to ${requests} with HTTP 5xx`, fix);
     }
     case 'timeout': {
-      const why = `${requests} got no answer within the proxy's timeout of ${timeoutSeconds} s (HTTP 504)`;
-      return cause('backend-timeout', why, `make the pods answer sooner, or raise the timeout (${nginx}/proxy-read-timeout)`);
+      const why = `${requests} got no response within the proxy's timeout of ${timeoutSeconds} s (HTTP 504)`;
+      return cause('backend-timeout', why, `make the pods respond sooner, or raise the timeout (${nginx}/proxy-read-timeout)`);
     }
     case 'connection-failed':
       if (!usesTls) return cause('backend-unreachable', `${requests} got HTTP 503, because the pods accepted no connection`);
@@ -128,8 +128,8 @@ function failureCause(backend: BackendCounters, type: Failure, requests: string)
       return cause('backend-protocol', why, protocolFix);
     }
     case 'auth-unavailable': {
-      const why = `${requests} got HTTP 503 from the proxy, because the auth server ${backend.authFailures?.server} gave no usable answer`;
-      return cause('auth-unavailable', why, "correct the auth server's address, or make it answer with 2xx, 401 or 403");
+      const why = `${requests} got HTTP 503 from the proxy, because the auth server ${backend.authFailures?.server} gave no usable response`;
+      return cause('auth-unavailable', why, "correct the auth server's address, or make it respond with 2xx, 401 or 403");
     }
     case 'body-too-large': {
       const why = `${requests} exceeded the route's body limit of ${amountText('memory', bodyBytesMax)} (HTTP 413)`;

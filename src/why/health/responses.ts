@@ -35,7 +35,7 @@ export async function responseFindings(counters: BackendCounters, routing: Routi
   }
   if (clientErrors < all / 2) return {};
 
-  const seen = `Service ${service} has answered ${clientErrors} of ${counted(all, 'request')} with HTTP 4xx`;
+  const seen = `Service ${service} has responded to ${clientErrors} of ${counted(all, 'request')} with HTTP 4xx`;
   const prefix = routing.routes.find(({ backend, path }) => backend === name && path.length > 1)?.path;
   const isRewritten = backend.rewrite || backend.backendOptions.paths?.length;
   if (clientErrors < all || (!prefix && !isRewritten)) return { notes: [seen] };
@@ -54,13 +54,13 @@ export function untriedAuthServers(backends: readonly RoutedBackend[], traffic: 
   const tried = traffic.backends.filter(({ responses }) => responses.all > responses.serverErrors);
   const unchecked = backends.flatMap(({ name, backendOptions: { signIn } }) =>
     signIn && 'name' in signIn.server.at && !tried.some((one) => one.name === name)
-      ? `whether its auth server ${signIn.server.host} answers`
+      ? `whether its auth server ${signIn.server.host} responds`
       : [],
   );
   return unchecked.length > 0 ? { health: 'unknown', unchecked } : {};
 }
 
-/** Many TLS servers answer plain HTTP with 400, or redirect it. */
+/** Many TLS servers respond to plain HTTP with 400, or redirect it. */
 async function plainToTls({ namespace, service: name, port }: RoutedBackend, sources: Sources): Promise<Cause | undefined> {
   const service = await sources.find(r.services, namespace, name);
   const used = service?.spec?.ports?.find((one) => one.name === port || one.port === port);

@@ -44,7 +44,7 @@ export async function deliveryFindings(service: Service, sources: Sources): Prom
   return joinDiagnoses([selectorFindings(service, await backendPods(service, sources)), await requestFindings(traffic, sources)]);
 }
 
-/** Pods that answer with 5xx often lack a server of their own. */
+/** Pods that respond with 5xx often lack a server of their own. */
 async function requestFindings(traffic: Traffic, sources: Sources): Promise<Diagnosis> {
   const erring = traffic.backends.filter((backend) =>
     trafficFindings({ ...traffic, backends: [backend] }).causes?.some(({ code }) => code === 'backend-errors'),

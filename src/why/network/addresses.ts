@@ -74,7 +74,7 @@ export async function offSubnetDoubts(ips: readonly string[], sources: Sources):
     .filter((ip) => down.length > 0 && nodes.every((node) => obstaclesAt(node, ip)?.isOffSubnet))
     .map(
       (ip) =>
-        `${ip} is in no node's subnet, and does not answer if a router leads it to ${listed(down, 'or')}, which is not Ready`,
+        `${ip} is in no node's subnet, and does not respond if a router leads it to ${listed(down, 'or')}, which is not Ready`,
     );
 }
 

@@ -1,4 +1,4 @@
-/** Explains a missing certificate that an Ingress or IngressRoute has asked the cluster to order. */
+/** Explains a missing certificate that an Ingress or IngressRoute has requested from the cluster. */
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { counted, sinceText } from '../../machinery/values/words.ts';

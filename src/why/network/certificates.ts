@@ -98,7 +98,7 @@ export function chainNotes({ metadata, spec }: Ingress, findSecret: FindSecret):
   });
 }
 
-/** The hosts that ask for TLS without a Secret, and so rely on another route's certificate. */
+/** The hosts that request TLS without a Secret, and so rely on another route's certificate. */
 export const borrowingHosts = ({ spec }: Ingress): string[] =>
   (spec?.tls ?? []).flatMap(({ secretName, hosts = [] }) => (secretName ? [] : hosts));
 

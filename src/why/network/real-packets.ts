@@ -38,7 +38,7 @@ export async function confirmed(
 
   const obstacle =
     (from.node === undefined && 'the client is outside the cluster') ||
-    (protocol !== 'tcp' && `only the application can answer ${protocol.toUpperCase()}`) ||
+    (protocol !== 'tcp' && `only the application can respond to ${protocol.toUpperCase()}`) ||
     (!(await sources.maySendFrom(from.pod, sender)) && `you may not use ${from.pod ? 'pods/exec' : 'nodes/proxy'} on the client`);
   const { namespace = '', name = '' } = from.pod?.metadata ?? {};
   const connect = { ...(from.pod && { pod: { namespace, name } }), ip, port };
@@ -52,7 +52,7 @@ export async function confirmed(
   const lostTo = (some: typeof lost) => `from pods on ${sender} to pods on ${listed([...new Set(some.map(({ node }) => node))])}`;
   const target = hostPort(ip, port);
   const failed = (state: string, why: string) => withCauses({ state, why }, [sender, ...nodes], passing, cluster);
-  if (result.connect === 'lost') return failed('times out', `a real connection from ${from.name} to ${target} got no answer`);
+  if (result.connect === 'lost') return failed('times out', `a real connection from ${from.name} to ${target} got no response`);
   if (result.connect === 'refused') return failed('refused', `a real connection from ${from.name} to ${target} was refused`);
   // One connection reaches one backend, and its packets are small.
   const relevant = result.connect ? lost.filter(({ node, service }) => !service && nodes.includes(node)) : lost;

@@ -81,7 +81,7 @@ async function explainBackends(service: Service, sources: Sources): Promise<Expl
     return { state: `the address of ${owner ? `${owner.kind} ${owner.name}` : 'an IngressClass or a Gateway'}`, why, fixes: [] };
   }
   if (isBuiltInDns(service, sources)) {
-    const unchecked = ['whether it answers (run kontiki doctor on a node)'];
+    const unchecked = ['whether it responds (run kontiki doctor on a node)'];
     return { state: 'the address of the built-in DNS', why: ['each node serves it, without endpoints'], fixes: [], unchecked };
   }
 

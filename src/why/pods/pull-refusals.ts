@@ -72,7 +72,7 @@ export function refusalFix(failure: PullFailure, where: Namespace): Advice | und
   }
 }
 
-/** Registries answer alike for a wrong name and a wrong login. */
+/** Registries respond alike for a wrong name and a wrong login. */
 function deniedFix({ secrets = [], isCopyPrivate }: PullFailure, domain: string, where: Namespace): Step {
   const matching = secrets.find((secret) => secret.fit === 'matching');
   const fix = matching ? renewalFix(matching, domain, where.namespace) : loginFix(secrets, domain, where);

@@ -164,7 +164,7 @@ async function missingClass(claim: PersistentVolumeClaim, name: string, sources:
   );
 }
 
-/** Undefined if the volume is built in, or the PVC asks for an existing PV. */
+/** Undefined if the volume is built in, or the PVC requests an existing PV. */
 function externalProvisionerOf({ spec }: PersistentVolumeClaim, { provisioner }: StorageClass): string | undefined {
   return spec?.selector || provisioner === noProvisioner || provisioner === localProvisioner ? undefined : provisioner;
 }

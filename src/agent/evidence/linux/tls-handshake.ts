@@ -3,7 +3,7 @@ import { connect } from 'node:tls';
 import { abortable } from '../../../lib/async/deferred.ts';
 import { errorCode } from '../../../lib/errors.ts';
 
-/** A plain server may wait for the end of a line instead of answering. */
+/** A plain server may wait for the end of a line instead of responding. */
 const timeoutMs = 1_500;
 
 /** Undefined if the port accepts no connection. */

@@ -127,7 +127,7 @@ export async function rotateLog(
   return true;
 }
 
-/** Whether conmon has written nothing since it was asked to reopen the log, as when it waits for an attached client. */
+/** Whether conmon has written nothing since it was told to reopen the log, as when it waits for an attached client. */
 async function isReopenPending(file: string): Promise<boolean> {
   const rotatedFile = await lastRotatedFile(file);
   if (!rotatedFile) return false;

@@ -143,7 +143,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
       if (hostPath) await checkHostPath(path, hostPath.type ?? '');
       else await checkLocalPath(path, isBlock(volume));
       if (local && group && !isBlock(volume)) {
-        // A cache may have answered the check. The change of the group would then block without naming the mount.
+        // A cache may have served the check. The change of the group would then block without naming the mount.
         await userFiles.probe(path);
         await applyFsGroup(executor, path, group, signal);
       }

@@ -104,5 +104,5 @@ export function unexpected(address: string, { code, json, text }: ProviderRespon
   return reasonText(`${address} responded with ${code}${why.trim() && `: ${why}`}`, reasonLengthMax, secrets);
 }
 
-/** A proxy before the provider answers in HTML, with the reason in the title. */
+/** A proxy before the provider responds in HTML, with the reason in the title. */
 const withoutMarkup = (text: string) => /<title>([^<]+)</i.exec(text)?.[1] ?? text.replace(/<[^<>]*>/g, ' ');

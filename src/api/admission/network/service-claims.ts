@@ -99,7 +99,7 @@ function newlyAssigned(service: Service, previous: Service | undefined, store: S
   return { names: new Set([balancerClaim]), isRival: (other) => !ips.isDisjointFrom(cachedClaimsOf(other).assigned) };
 }
 
-/** A write of the spec: the Service asks for more. Its rivals have one of its ports, and may have one of its addresses. */
+/** A write of the spec: the Service requests more. Its rivals have one of its ports, and may have one of its addresses. */
 function newlyRequested(service: Service, previous: Service | undefined): NewClaims | undefined {
   const own = claimsOf(service);
   const names = claimNames(service, own).difference(previous ? claimNames(previous, cachedClaimsOf(previous)) : new Set());

@@ -90,7 +90,7 @@ function movesTo(node: string | undefined, { metadata, path = '' }: ProxyOptions
   const volume = name && storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
   if (!volume) return false;
   if (what === 'way') return writesTo(replicaRecordOf(volume), node, Number(term), metadata.name);
-  // A node dropped from the record also asks before it deletes its replica. The response has no volume data.
+  // A node dropped from the record also sends this request before it deletes its replica. The response has no volume data.
   if (what === 'replica') return node !== undefined && replicaRecordOf(volume) !== undefined;
   // Likewise for a node that still has the data after a migration.
   if (what === 'stored' || what === 'lineage') return node !== undefined && localVolumeOf(volume)?.node === metadata.name;

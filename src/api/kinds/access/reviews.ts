@@ -1,5 +1,5 @@
 /**
- * Reviews: requests about a user's identity and permissions. They can only be created, are answered at once and never stored.
+ * Reviews: requests about a user's identity and permissions. They can only be created, get their response at once and are never stored.
  * src/api/access/reviews.ts computes the responses.
  */
 import type { KindDefinition, KindVersion } from '../../../machinery/resources/kind.ts';

@@ -1,4 +1,4 @@
-/** What a ResourceClaim asks for: requests, constraints between their devices, configuration for drivers. */
+/** The spec of a ResourceClaim: requests, constraints between their devices, configuration for drivers. */
 
 import { CelError, type CelProgram, celCosts, compileDeviceSelector, deviceSelectorCost } from '../../../cel/index.ts';
 import { withStepLimit } from '../../../lib/step-limit.ts';

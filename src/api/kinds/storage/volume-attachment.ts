@@ -1,4 +1,4 @@
-/** VolumeAttachment: asks a storage driver to attach a volume to a node. */
+/** VolumeAttachment: a request to a storage driver to attach a volume to a node. */
 
 import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { VolumeAttachment } from '../../../machinery/kinds/kind-types.ts';

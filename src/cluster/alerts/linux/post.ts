@@ -48,7 +48,7 @@ const refused = (why: string) => new NodeError('AlertNotSent', why);
 
 function rethrowWithFix(error: unknown): never {
   if (error instanceof Error && error.name === 'TimeoutError')
-    throw refused("no answer in time: check the URL's host and port, and the firewalls between the nodes and that host");
+    throw refused("no response in time: check the URL's host and port, and the firewalls between the nodes and that host");
   if (isNotTlsError(error)) throw refused('the server does not use TLS: begin the URL with http://, or check its port');
   throw error;
 }

@@ -46,7 +46,7 @@ export function checkFamilies({ cluster, nodeIp }: Pick<NodeConfig, 'cluster' | 
 
 /**
  * 'return' when the node can rejoin its former cluster. Throws NodeError 'MayNotFound' with the evidence and the command to run.
- * Only members in the membership file are asked.
+ * Only members in the membership file are queried.
  */
 export async function bootstrapOrRejoin(
   { files, network }: Pick<Host, 'files' | 'network'>,

@@ -17,7 +17,7 @@ import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-request
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 
-/** How often the other members are asked for the key, one after another. The daemon does not start without it. */
+/** How often the other members are queried for the key, one after another. The daemon does not start without it. */
 const roundMs = 500;
 const warnEveryRounds = 20;
 
@@ -55,7 +55,7 @@ export async function openClusterKey(options: ClusterKeyOptions): Promise<Cluste
   }
 }
 
-/** Writes the key to the file before anything is encrypted with it. If another node was first, the next round asks that one. */
+/** Writes the key to the file before anything is encrypted with it. If another node was first, the next round queries that one. */
 async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own: ClusterKeyFile): Promise<void> {
   try {
     await store.barrier(signal);

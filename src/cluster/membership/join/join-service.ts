@@ -52,7 +52,7 @@ export class JoinService {
     return formatToken(token);
   }
 
-  /** Answers one request of the peer `from`. `ownId` is the id of this peer. */
+  /** Responds to one request of the peer `from`. `ownId` is the id of this peer. */
   async respond(ownId: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
     let request: JoinRequest;
     try {

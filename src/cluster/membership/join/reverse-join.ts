@@ -107,7 +107,7 @@ export class Inviter {
         });
         if (store.get(memberKey(from))) return;
       } catch (error) {
-        logger.debug({ host, port, error: errorMessage(error) }, 'the new node does not answer yet');
+        logger.debug({ host, port, error: errorMessage(error) }, 'the new node does not respond yet');
       }
       await delay(clock, inviteEveryMs, signal);
     }

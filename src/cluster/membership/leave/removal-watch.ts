@@ -1,6 +1,6 @@
 /**
  * Detects that this node was removed from the cluster. The others disconnect a removed peer at once, so it may never see its
- * record disappear. When members refuse its connections, it asks them whether it is still a member. They respond only after a
+ * record disappear. When members refuse its connections, it checks with them whether it is still a member. They respond only after a
  * quorum has confirmed it.
  */
 
@@ -14,7 +14,7 @@ import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-request
 import { Reconciler } from '../../part.ts';
 
 const intervalMs = 2_000;
-/** How many are asked in one round; the next round asks others. */
+/** How many are queried in one round; the next round queries others. */
 const requestsMax = 3;
 const addressesMax = 4;
 

@@ -1,6 +1,6 @@
 /**
  * Finds the cluster again after all members that this node knows were replaced. While it has a link to a control-plane node, the
- * node stores the public key of the cluster's CA. Without one, it asks the unknown peers that it meets for a signed member list.
+ * node stores the public key of the cluster's CA. Without one, it queries the unknown peers that it meets for a signed member list.
  */
 import type { NodeConfig, NodePaths } from '../../../config/config.ts';
 import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
@@ -18,7 +18,7 @@ import { membershipFileWriter } from '../membership-file.ts';
 import { isSignedBy } from './signed-members.ts';
 
 const roundMs = 5_000;
-/** The interval until a new node has asked for the key. */
+/** The interval until a new node has requested the key. */
 const firstRoundMs = 1_000;
 /** A node trusts a rotated CA for at most this much longer, if it is connected. */
 const keyRefreshMs = 300_000;

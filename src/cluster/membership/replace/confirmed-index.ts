@@ -1,5 +1,5 @@
 /**
- * Asks the other members how far this node's log was persisted. A rolled-back disk looks intact, and a new leader would silently
+ * Queries the other members for how far this node's log was persisted. A rolled-back disk looks intact, and a new leader would silently
  * refill it, although promised votes and entries may be gone.
  */
 import type { Clock } from '../../../lib/time/clock.ts';

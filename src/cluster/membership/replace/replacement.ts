@@ -1,6 +1,6 @@
 /**
  * Replaces the identity of a peer whose log is damaged or gone. Such a peer has forgotten its promises: votes, a term, entries
- * that counted as stored. So it must never use its old identity in Raft again. It takes a new identity, asks a member to replace
+ * that counted as stored. So it must never use its old identity in Raft again. It takes a new identity, sends a member a request to replace
  * the old one, quarantines the damaged files, and rejoins as a new member that the leader promotes when it has caught up.
  * docs/adr/0006-damaged-log.md explains why this is safe.
  */
@@ -54,13 +54,13 @@ export interface ReplacementOptions {
   identity: Identity;
   /** This node's record under its old identity. */
   self: MemberRecord;
-  /** Members that may be asked. */
+  /** Members that may be queried. */
   members: readonly Member[];
   /** What is damaged. */
   reason: string;
   /** Uses the old identity, which proves that this node may hand over its membership. */
   sendRequest: SendPeerRequest;
-  /** The peers met since the last call. They are asked for the current members. */
+  /** The peers met since the last call. They are queried for the current members. */
   strangers: () => Promise<Stranger[]>;
   signal?: AbortSignal;
   host: IdentityHost;

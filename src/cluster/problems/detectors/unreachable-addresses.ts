@@ -33,7 +33,7 @@ function problemsOf(service: Service, nodes: readonly Node[], slices: readonly E
   const faults = addressFaults(service, nodes, slices);
   const [owner] = isAddressService(service) ? (service.metadata.ownerReferences ?? []) : [];
   const down = faults.find(({ extent }) => extent === 'all');
-  // A Gateway asks for each of its ports. A class always has 80 and 443, and a deny rule is the way to close a Service's port.
+  // A Gateway requests each of its ports. A class always has 80 and 443, and a deny rule is the way to close a Service's port.
   const fault = down ?? faults.find(({ extent }) => extent === 'ports' && owner?.kind === 'Gateway');
   if (!fault) return [];
 

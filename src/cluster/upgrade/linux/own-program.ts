@@ -113,7 +113,7 @@ export class InstalledBinary {
     return stdout.trim();
   }
 
-  /** Asks a binary about this node's configuration file and the cluster's `settings`. Throws NodeError 'UpgradeRefused'. */
+  /** Queries a binary about this node's configuration file and the cluster's `settings`. Throws NodeError 'UpgradeRefused'. */
   async checkConfig(suffix: '.next' | '.old', settings: object | undefined, signal: AbortSignal): Promise<void> {
     const program = `${this.#binaryPath()}${suffix}`;
     const file = configFileOf(process.argv);

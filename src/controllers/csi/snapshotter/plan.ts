@@ -16,7 +16,7 @@ export type ContentPlan =
   | { step: 'create'; volumeHandle: string }
   /** A pre-provisioned snapshot. */
   | { step: 'poll'; handle: string }
-  /** The driver is asked for a missing handle first. */
+  /** The driver is queried for a missing handle first. */
   | { step: 'delete'; handle: string | undefined }
   | { step: 'release' };
 

@@ -53,7 +53,7 @@ export function builtInSnapshotter(context: ControllerContext, kinds: SnapshotKi
     for (const binding of bindings) if (!isEnding(binding.content, binding.snapshot)) await serve(binding, volume, signal);
   }
 
-  /** PVCs name their source, so the volume may answer only to the names that its snapshots have now. */
+  /** PVCs name their source, so the volume may match only the names that its snapshots have now. */
   async function publishNames(volume: PersistentVolume, bindings: readonly Binding[], signal: AbortSignal): Promise<void> {
     const { namespace, name = '' } = volume.spec?.claimRef ?? {};
     const annotations = namesOf(volume, kinds.get(s.volumeSnapshots, namespace, name), bindings);

@@ -97,7 +97,7 @@ function volumeFor({ metadata }: s.VolumeSnapshot, original: PersistentVolume): 
   };
 }
 
-/** The annotations that say which names the volume answers to as a data source. `namesake`: has the name in its claimRef. */
+/** The annotations that say which names the volume matches as a data source. `namesake`: has the name in its claimRef. */
 export function namesOf(
   { spec }: PersistentVolume,
   namesake: s.VolumeSnapshot | undefined,

@@ -1,7 +1,7 @@
 /**
  * The agent's side of the executor: see Executor in types.ts and executor.pl. Limits: 32 concurrent commands, 1,000 queued ones; further
  * ones fail with 'ExecutorBusy'. If the executor process dies, its commands are killed and fail with 'ExecutorLost', and a new process
- * starts at once for the queued ones. A process that no longer answers is killed.
+ * starts at once for the queued ones. A process that no longer responds is killed.
  */
 import type { ChildProcess } from 'node:child_process';
 import { BoundedQueue } from '../../../lib/async/bounded-queue.ts';

@@ -1,5 +1,5 @@
 /**
- * Reads the kernel's view of the loop devices under volumes. It reads only sysfs and procfs, which answer while a disk hangs. The reads are
+ * Reads the kernel's view of the loop devices under volumes. It reads only sysfs and procfs, which respond while a disk hangs. The reads are
  * synchronous because a hung disk can occupy the whole thread pool.
  */
 

@@ -14,7 +14,7 @@ import { callNumbers } from '../perl/system-call-table.ts';
 import { deleteAll } from './deletion.ts';
 import { fileCalls, userFiles } from './user-files.ts';
 
-/** Asks the parent directory, since the path may be the mount point of a file system that hangs. */
+/** Queries the parent directory, since the path may be the mount point of a file system that hangs. */
 export function hasEntry(path: string): boolean {
   return tolerating(['ENOENT', 'ENOTDIR'], () => readdirSync(dirname(path)))?.includes(basename(path)) ?? false;
 }

@@ -1,6 +1,6 @@
 # The system calls of a capture. `freeze` and `trace` undo their work when stdin ends, so also when their parent is killed.
 #   data FILE                   prints "START END" for each range of FILE that is not a hole
-#   freeze FILE DEVICE PAUSED   locks FILE and prints "locked". Then it answers each line: "sync" flushes the file system on DEVICE,
+#   freeze FILE DEVICE PAUSED   locks FILE and prints "locked". Then it responds to each line: "sync" flushes the file system on DEVICE,
 #                               "freeze" freezes it, and "thaw" ends the freeze. PAUSED is the marker of disk-guard.pl
 #   thaw FILE DEVICE PAUSED     ends a freeze that a killed `freeze` has left
 #   trace NAME                  creates the trace instance kontiki-NAME, and prints its path

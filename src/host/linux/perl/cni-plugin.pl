@@ -1,4 +1,4 @@
-# A CNI plugin that asks the agent to connect a pod. The agent disconnects pods by itself, so DEL has nothing to do.
+# A CNI plugin that calls the agent to connect a pod. The agent disconnects pods by itself, so DEL has nothing to do.
 use strict;
 use warnings;
 use Socket;

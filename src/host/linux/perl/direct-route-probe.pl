@@ -1,4 +1,4 @@
-# Prints the targets that answer a TCP connection from `source`, even with a refusal. Addresses are sockaddrs in hexadecimal.
+# Prints the targets that respond to a TCP connection from `source`, even with a refusal. Addresses are sockaddrs in hexadecimal.
 #   perl direct-route-probe.pl mark=… seconds=… source=… -- TARGET…
 # Socket and IO::Select would take ten times as long to load as the check takes.
 use strict;

@@ -129,7 +129,7 @@ my $listener = create_listener();
 my $runtime_pid = fork // die "fork: $!\n";
 if (!$runtime_pid) { exec { $runtime[0] } @runtime or die "$runtime[0]: $!\n" }
 
-# The first size must be set before the command asks for it, so this does not wait for the runtime's exit.
+# The first size must be set before the command requests it, so this does not wait for the runtime's exit.
 my $readable = bits_of(fileno $listener, exit_of($runtime_pid));
 select($readable, undef, undef, undef) > 0 or die "select: $!\n";
 receive_terminal($listener) if vec $readable, fileno $listener, 1;

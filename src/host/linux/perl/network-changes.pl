@@ -172,7 +172,7 @@ sub read_sysctl {
   return sysread($file, $value, 64) ? $value : '';
 }
 
-# The answer is only compared with the previous one.
+# The response is only compared with the previous one.
 sub proxy_entries {
   my $all = '';
   defined send($requests, pack('L S S L L x10 C x', 28, $RTM_GETNEIGH, $NLM_F_REQUEST | $NLM_F_DUMP, 0, 0, $NTF_PROXY), 0) or return $all;

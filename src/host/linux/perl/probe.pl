@@ -1,5 +1,5 @@
 # Sends the packets of the pod network probe. A probe is a new TCP connection, since firewalls pass established flows that they would not
-# admit. The handshake tests small packets; one full segment in each direction tests large ones. The other node's kernel answers and
+# admit. The handshake tests small packets; one full segment in each direction tests large ones. The other node's kernel responds and
 # acknowledges, so a process without CPU time on either side looks like no loss.
 #
 #   perl probe.pl clock_gettime=… mode=serve -- UNSHARE ADDRESS…

@@ -1,4 +1,4 @@
-# Allocates, frees and finds the blocks of files that the process `pid` has open. Answers each line with an errno or 0, and its results.
+# Allocates, frees and finds the blocks of files that the process `pid` has open. Responds to each line with an errno or 0, and its results.
 #   allocate DESCRIPTOR OFFSET LENGTH    keeps the content and the size
 #   punch DESCRIPTOR OFFSET LENGTH       makes the range a hole
 #   release DESCRIPTOR OFFSET LENGTH     frees the blocks that were allocated and never written
@@ -68,7 +68,7 @@ sub release {
   return 0;
 }
 
-# Each range ends at a full MiB, which bounds the calls and the answer however fragmented the file is.
+# Each range ends at a full MiB, which bounds the calls and the response however fragmented the file is.
 sub extents {
   my ($file, $at, $length) = @_;
   my $end = $at + $length;

@@ -55,7 +55,7 @@ export class AddressAnnouncer {
     });
   }
 
-  /** Those of the addresses for which another host answers, or may respond: without a carrier this node hears nobody. */
+  /** Those of the addresses for which another host answers, or may answer: without a carrier this node hears nobody. */
   async claimedElsewhere(addresses: readonly string[]): Promise<Set<string>> {
     const responded = new Set<string>();
     for (const [link, ips] of this.#byLink(await this.#linksFor(addresses), addresses)) {

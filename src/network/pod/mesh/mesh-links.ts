@@ -2,10 +2,10 @@
  * Chooses the path to each WireGuard peer from the results of probes. Pure.
  *
  * WireGuard accepts a pod range only from the one peer to which it also sends it, so both ends must choose the same relay. They do without
- * asking each other: the choice depends only on the round-trip times that the relays report, which both ends read.
+ * querying each other: the choice depends only on the round-trip times that the relays report, which both ends read.
  */
 
-/** `none`: nothing answers. The route stays on WireGuard, so that an outage does not send pod traffic unencrypted. */
+/** `none`: nothing responds. The route stays on WireGuard, so that an outage does not send pod traffic unencrypted. */
 export type MeshPath = { type: 'wireguard' | 'vxlan' | 'none' } | { type: 'relay'; via: string };
 
 /** A node's round-trip time in ms to each peer that it reaches, by key. Null: it does not know yet, as after a restart. */
@@ -13,7 +13,7 @@ export type LinkReport = Readonly<Record<string, number | null>>;
 
 export interface ProbeResponse {
   rttMs: number;
-  /** Unset: the kernel answered, but no agent. The last report is kept, so that an agent restart moves no traffic. */
+  /** Unset: the kernel responded, but no agent. The last report is kept, so that an agent restart moves no traffic. */
   report?: LinkReport | undefined;
 }
 
@@ -33,7 +33,7 @@ interface Link {
   samples: number[];
   reportedMs: number | null;
   report: LinkReport | undefined;
-  /** Probes through VXLAN while the link is down: answers in a row if positive, misses in a row if negative. */
+  /** Probes through VXLAN while the link is down: responses in a row if positive, misses in a row if negative. */
   vxlanStreak: number;
   probedInRound: number;
 }
@@ -82,18 +82,18 @@ export class MeshLinks {
     return link !== undefined && isUp(link);
   }
 
-  /** The unanswered probes in a row. */
+  /** The missed probes in a row. */
   missesOf(key: string): number {
     return this.#links.get(key)?.misses ?? 0;
   }
 
-  /** Whether the path to this peer has stopped answering. */
+  /** Whether the path to this peer has stopped responding. */
   isCutOff(key: string): boolean {
     const link = this.#links.get(key);
     return link?.path.type === 'none' || (link?.path.type === 'vxlan' && link.vxlanStreak <= -probesToDecide);
   }
 
-  /** Every link has answered its last probe. */
+  /** Every link has responded to its last probe. */
   get areAllLinksUp(): boolean {
     return this.#links.values().every(({ hasResponded, misses }) => hasResponded && misses === 0);
   }
@@ -155,7 +155,7 @@ export class MeshLinks {
     if (path.type === 'relay' && this.#isUnmeasured(path.via, key)) return path;
     const via = this.#bestRelay(key);
     if (via !== undefined) return { type: 'relay', via };
-    // VXLAN that is in use stays even without answers: a host firewall may drop the probes, and let the pods' packets pass.
+    // VXLAN that is in use stays even without responses: a host firewall may drop the probes, and let the pods' packets pass.
     return !isRequired && (path.type === 'vxlan' || link.vxlanStreak >= probesToDecide) ? { type: 'vxlan' } : { type: 'none' };
   }
 

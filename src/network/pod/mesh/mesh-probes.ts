@@ -1,5 +1,5 @@
 /**
- * Probes of the paths between nodes: a TCP connection to the peer's discard port. The peer's kernel answers even while its agent is down, by
+ * Probes of the paths between nodes: a TCP connection to the peer's discard port. The peer's kernel responds even while its agent is down, by
  * refusing the connection. A running agent sends its report of links.
  */
 import { createHash } from 'node:crypto';

@@ -26,7 +26,7 @@ import type { PathHistory } from './path-history.ts';
 import { type PathScope, scopeOf } from './path-scope.ts';
 import { type PresentPeer, WireGuard, type WireGuardPeer } from './wireguard.ts';
 
-/** The time from one round of probes to the next while all links answer. Otherwise rounds follow each other at the probes' timeout. */
+/** The time from one round of probes to the next while all links respond. Otherwise rounds follow each other at the probes' timeout. */
 const steadyRoundMs = 5_000;
 
 export interface MeshOptions {

@@ -140,7 +140,7 @@ export class PolicyRules {
     const written = { saddr: new Map<unknown, string>(), daddr: new Map<unknown, string>() };
     const judged = directions.map(({ allowances, side, drops, ...rest }) => {
       const allowed = written[side].getOrInsertComputed(allowances, () => allowingText(allowances, side, namesOfSets));
-      // Only a pod's address can be too new for this node. A program that asks the internet must not hang.
+      // Only a pod's address can be too new for this node. A program that connects to the internet must not hang.
       const dropped = side === 'saddr' ? 'drop' : 'ip daddr @pod_ranges drop\ngoto policy_refuse';
       const delayed = side === 'saddr' && allowances.some(({ pods }) => pods) ? delayRule : '';
       return { ...rest, rules: allowed + (drops ? dropped : `${delayed}goto policy_refuse`) };

@@ -1,6 +1,6 @@
 /**
  * Routes to other nodes' pods that bypass the tunnel: through the WireGuard device, or directly within a subnet. Some clouds drop
- * packets with unknown addresses, so a route is used only while the peer answers probes between pod network addresses. Adopts the
+ * packets with unknown addresses, so a route is used only while the peer responds to probes between pod network addresses. Adopts the
  * routes of an earlier agent.
  */
 
@@ -32,7 +32,7 @@ export class DirectRoutes {
   /** The peers' pod CIDRs that have a direct route in the kernel. */
   #applied = new Map<string, string>();
   #requested = '';
-  /** The interface of the last check, if all neighbors answered. `start` follows each change to it. */
+  /** The interface of the last check, if all neighbors responded. `start` follows each change to it. */
   #working: { uplink?: Uplink } = {};
 
   constructor({ ip, executor, logger }: { ip: IpTool; executor: Executor; logger: Logger }) {
@@ -60,7 +60,7 @@ export class DirectRoutes {
     return this.#applied.get(podCidr) === (device ?? nodeIp);
   }
 
-  /** The peers that answer without the tunnel; undefined while the interface is down. Takes up to two seconds. */
+  /** The peers that respond without the tunnel; undefined while the interface is down. Takes up to two seconds. */
   async find(peers: readonly Peer[], own: Peer): Promise<Peer[] | undefined> {
     // Listing the interfaces, one for each pod, costs more than the check.
     const working = this.#working;

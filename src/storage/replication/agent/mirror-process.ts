@@ -46,7 +46,7 @@ export interface MirrorProcessOptions {
 
 const responseTimeoutSeconds = 30;
 const [exitPollMs, exitPollsMax] = [20, 250];
-/** All that an unsupported process is asked: enough to keep its pods' volumes running, to fence them and to unmount them. */
+/** All that an unsupported process must do: enough to keep its pods' volumes running, to fence them and to unmount them. */
 const callsToUnsupported: readonly (keyof ProcessCalls)[] = ['served', 'keep', 'follow', 'fail', 'rest'];
 
 export class MirrorProcess implements ReplicaProcess {

@@ -38,7 +38,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   nodeName: string;
   process: ReplicaProcess;
   files: ReplicaFiles;
-  /** Asks another node's agent for its replication endpoint: see `way`. */
+  /** Queries another node's agent for its replication endpoint: see `way`. */
   requestEndpoint(node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
   /** See AgentCalls. */
   hasQuorum(): boolean;

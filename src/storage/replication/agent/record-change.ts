@@ -12,7 +12,7 @@ export interface RecordAccess {
 }
 
 /**
- * Resolves with the record after the change, or with one that makes it impossible. An unanswered request may still apply, so it
+ * Resolves with the record after the change, or with one that makes it impossible. A request without a response may still apply, so it
  * is retried until the record has changed and that request can no longer succeed.
  */
 export async function changeRecord({ read, replace, pause }: RecordAccess, change: ReplicaRecordChange): Promise<ReplicaRecord> {

@@ -19,7 +19,7 @@ import { changeRecord } from './record-change.ts';
 
 export interface VolumeRecordsOptions {
   client: Client;
-  /** Asks another node's agent for the on-disk state of its replica. */
+  /** Queries another node's agent for the on-disk state of its replica. */
   requestState(node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined>;
   clock: Clock;
   logger: Logger;

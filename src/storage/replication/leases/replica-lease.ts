@@ -18,7 +18,7 @@ export interface WriterLeaseOptions {
   links: ReadonlyMap<string, ReplicaLink>;
   /** The other nodes that the record lists, or may already list, as in sync. */
   needed(): readonly string[];
-  /** Asks this node's agent, however long that takes. Never rejects. */
+  /** Queries this node's agent, however long that takes. Never rejects. */
   hasQuorum(): Promise<boolean>;
   /** Called with each new end of the lease, on `clock`. 0: there is no lease. */
   onChange(untilMs: number): void;

@@ -9,7 +9,7 @@ export class EndpointCache {
   readonly #request: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>;
   readonly #clock: Clock;
   readonly #known = new Map<string, ReplicaEndpoint>();
-  /** The nodes with an unanswered request. */
+  /** The nodes with a request in flight. */
   readonly #pending = new Set<string>();
 
   constructor(request: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>, clock: Clock) {
@@ -17,7 +17,7 @@ export class EndpointCache {
     this.#clock = clock;
   }
 
-  /** Asks the node's agent, which also prepares its replica for a resync. */
+  /** Queries the node's agent, which also prepares its replica for a resync. */
   async fresh(node: string, signal: AbortSignal): Promise<ReplicaEndpoint> {
     const endpoint = await this.#request(node, signal);
     this.#known.set(node, endpoint);

@@ -113,7 +113,7 @@ export class ReplicaServer implements ProcessCalls {
     this.#logger.error({ error, stack: error.stack }, 'the replication process has crashed');
   }
 
-  /** Answers SIGTERM. */
+  /** Handles SIGTERM. */
   async mayExit(): Promise<boolean> {
     if ((await this.served()).length === 0 && (await this.unsaved()).length === 0) return true;
     this.#logger.warn({}, 'not stopping the replication process: pods still use its volumes, or deleted files are not saved yet');

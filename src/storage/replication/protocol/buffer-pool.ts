@@ -1,6 +1,6 @@
 /** Reuses the buffers of reads and writes. A new one costs a page fault for each page, and makes the garbage collector run. */
 
-/** When the free buffers reach this, all are dropped, since many may have sizes that are no longer asked for. */
+/** When the free buffers reach this, all are dropped, since many may have sizes that are no longer requested. */
 const freeBytesMax = 16 << 20;
 
 const freeByLength = new Map<number, Buffer[]>();

@@ -8,7 +8,7 @@ export const protocolRevision = 2;
 /** A request to a follower's disk counts as hung after this time. */
 export const followerTimeoutMs = 10_000;
 
-/** See replica-lease.ts. It is answered with `granted`, or else with `here`. */
+/** See replica-lease.ts. The response is `granted`, or else `here`. */
 export interface LeaseRequest {
   type: 'lease';
   /** On the writer's clock. It comes back with the grant. */
@@ -33,7 +33,7 @@ export interface MarkedState {
 }
 
 export type ToReplica =
-  /** The only message of its connection. It changes nothing. A follower of 1.3.0 closes the connection instead of answering. */
+  /** The only message of its connection. It changes nothing. A follower of 1.3.0 closes the connection instead of responding. */
   | { type: 'inspect' }
   /**
    * The first message. A writer with a stale term is rejected, as is one that lacks writes of the replica. `state`: the writer's
@@ -49,7 +49,7 @@ export type ToReplica =
   /** The reply is empty for an unreadable range. */
   | { type: 'digest'; id: number; at: number; length: number }
   | { type: 'drop-cache' }
-  /** Answered when the follower has taken all earlier messages. */
+  /** Acknowledged when the follower has taken all earlier messages. */
   | { type: 'ping'; id: number }
   | { type: 'extents'; id: number; at: number; length: number }
   /** Marks the regions that a resync compares, or that are zeroed during it. */
@@ -83,7 +83,7 @@ export type FromReplica =
 
 /** A trusted connection between two processes. Messages arrive complete and in order, or it closes. */
 export interface Channel<Sent, Received> {
-  /** Never waits: senders bound what is unanswered. A write's data is copied, and may leave only with the next other message. */
+  /** Never waits: senders bound what is in flight. A write's data is copied, and may leave only with the next other message. */
   send(message: Sent): void;
   /** Ends with the connection. */
   readonly received: AsyncIterable<Received>;

@@ -3,7 +3,7 @@ import { isZero } from '../../../lib/files/file-bytes.ts';
 import type { Extent } from './volume-replica.ts';
 
 export const piecesOfRegion = 16;
-/** File systems are asked for their extents in spans of this many regions, which bounds each response and its time. */
+/** File systems are queried for their extents in spans of this many regions, which bounds each response and its time. */
 export const regionsOfSpan = 256;
 
 /** The numbers of the pieces that these extents touch. */

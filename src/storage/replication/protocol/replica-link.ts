@@ -31,7 +31,7 @@ export class LinkEnded extends Error {
   }
 }
 
-/** Asks for a replica's state, and closes the channel. Undefined without a response. */
+/** Requests a replica's state, and closes the channel. Undefined without a response. */
 export async function inspect(channel: ReplicaChannel, clock: Clock): Promise<MarkedState | undefined> {
   const timeout = clock.setTimer(followerTimeoutMs, () => channel.close());
   try {
@@ -143,14 +143,14 @@ export class ReplicaLink {
   /** Empty if the follower cannot read the range. */
   async digest(at: number, length: number): Promise<Uint8Array> {
     const response = await this.request((id) => ({ type: 'digest', id, at, length }));
-    assert(response.type === 'digest', 'a follower answers what it was asked');
+    assert(response.type === 'digest', 'a response has the type of its request');
     return response.digest;
   }
 
   /** See VolumeReplica. */
   async extents(at: number, length: number): Promise<Extent[]> {
     const response = await this.request((id) => ({ type: 'extents', id, at, length }));
-    assert(response.type === 'extents', 'a follower answers what it was asked');
+    assert(response.type === 'extents', 'a response has the type of its request');
     return response.extents;
   }
 

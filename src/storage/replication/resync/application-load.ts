@@ -30,7 +30,7 @@ export class ApplicationLoad {
     }
   }
 
-  /** From 0 to 1, since the last sample. Nothing is read while nobody asks. */
+  /** From 0 to 1, since the last sample. Nothing is read while nobody takes samples. */
   measure(): number {
     const last = this.#sample;
     const atMs = this.#clock.monotonicMs();

@@ -53,7 +53,7 @@ export interface WriterOptions {
   markEveryMs?: number;
   /** Called with each new end of the replica lease, on `bootClock`. */
   onLease(untilMs: number): void;
-  /** Asks this node's agent. False if the signal is aborted before it responds. */
+  /** Queries this node's agent. False if the signal is aborted before it responds. */
   hasQuorum(signal: AbortSignal): Promise<boolean>;
   clock: Clock;
   bootClock: Clock;
