@@ -199,7 +199,8 @@ test("btrfs: after an administrator's snapshot, writers wait while the disk is n
     await on.disk.snapshots.tidy();
     on.startAgent();
     assert.throws(() => run('fsfreeze', '--freeze', join(table, '..')));
-    run('umount', small);
+    // The guard opens the mount each second, to freeze it again.
+    await until('it is unmounted', () => spawnSync('umount', [small]).status === 0);
     await until('the unmounted volume is thawed', () => !isPaused(on.fileOf('small')));
     on.free();
     assert.ok((await written).equals(await stored(table)));

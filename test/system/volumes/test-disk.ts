@@ -7,6 +7,7 @@ import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { removeTree } from '../../../src/host/linux/file-systems/mounts.ts';
 import { DetachedProcess } from '../../../src/host/linux/processes/detached-process.ts';
+import { ignoring } from '../../../src/lib/errors.ts';
 import { createLogger, silentLogger } from '../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
@@ -102,7 +103,10 @@ export class TestDisk {
 
   /** Unmounts the volumes of all pods, and waits until the kernel has detached their loop devices. */
   async unmountAll(): Promise<void> {
-    await removeTree(join(this.#outside, 'pods'), this.executor);
+    // The guard keeps a mount busy while it freezes or thaws the volume. The agent retries too.
+    await until('the volumes are unmounted', () =>
+      removeTree(join(this.#outside, 'pods'), this.executor).then(() => true, ignoring('StillMounted')),
+    );
     await until('no volume has a loop device', async () => {
       await Promise.all([this.disk.space.release(), this.disk.devices.release()]);
       return !run('losetup', '--list', '--output', 'BACK-FILE').includes(`${this.root}/`);
