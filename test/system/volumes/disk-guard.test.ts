@@ -56,6 +56,21 @@ async function takeEverything(on: TestDisk): Promise<AsyncDisposable> {
   };
 }
 
+/** Appends a line each millisecond, without a sync, and goes on if one is refused. */
+async function keepAppending(file: string): Promise<AsyncDisposable> {
+  const script = `open my $file, '>>', shift or die; syswrite STDOUT, "open\\n";
+    for (;; select undef, undef, undef, 0.001) { syswrite $file, "line\\n" }`;
+  const child = spawn('perl', ['-e', script, file], { stdio: ['ignore', 'pipe', 'inherit'] });
+  await once(child.stdout, 'data');
+
+  return {
+    async [Symbol.asyncDispose]() {
+      child.kill();
+      await once(child, 'exit');
+    },
+  };
+}
+
 /** Holds the volume's lock as a capture does. At the end it runs `last`, and releases the lock. */
 async function holdLock(on: TestDisk, last = ':'): Promise<() => Promise<unknown>> {
   const child = spawn('flock', [on.fileOf('db'), 'sh', '-c', `echo; read line; ${last}`]);
@@ -129,10 +144,14 @@ for (const type of ['ext4', 'xfs'] as const) {
   const longTest = isLongForm ? test : () => undefined;
   const testOfExt4 = type === 'ext4' ? test : longTest;
 
-  test(
-    `${type}: a program takes every block that becomes free, and unsynced writes are stored all the same`,
-    withVolume(async (on, point) => {
-      const files = new Map(['preallocated', 'appended'].map((name) => [join(point, name), randomBytes(8 * mebibyte)]));
+  test(`${type}: a program takes every block that becomes free, and unsynced writes are stored all the same`, async () => {
+    let syncError: unknown;
+    const attempt = withVolume(async (on, point) => {
+      const files = new Map([
+        [join(point, 'preallocated'), randomBytes(8 * mebibyte)],
+        // More than the blocks that ext4 keeps for its metadata.
+        [join(point, 'appended'), randomBytes(48 * mebibyte)],
+      ]);
       // So the file's blocks are not among those that the disk has allocated in advance.
       await allocate(join(point, 'before'), 512 * mebibyte);
       await allocate(join(point, 'preallocated'), 8 * mebibyte);
@@ -141,13 +160,22 @@ for (const type of ['ext4', 'xfs'] as const) {
       for (const [file, data] of files) writeFileSync(file, data, { flag: file.endsWith('appended') ? 'a' : 'r+' });
 
       {
+        await using _logger = await keepAppending(join(point, 'log'));
         await using _ = await takeEverything(on);
         await allocated(on);
-        await start('sync', ['-f', point]);
+        syncError = await start('sync', ['-f', point]).then(
+          () => undefined,
+          (error) => error,
+        );
       }
-      await assertStored(on, files);
-    }),
-  );
+      if (!syncError) await assertStored(on, files);
+    });
+
+    await attempt();
+    // Any program on the host can start writeback before the guard has acted, as sync(2) does. Those writes fail.
+    if (syncError) await attempt();
+    assert.is(syncError, undefined);
+  });
 
   test(
     `${type}: a volume is paused on a disk without a free block, and resumes when there is space`,

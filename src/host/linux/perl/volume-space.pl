@@ -328,11 +328,12 @@ sub overcommit {
   }
 }
 
-# Moves free bytes of an overcommitted volume to HELD. Its limit is lifted step by step, so it holds for writers.
+# Moves free bytes of an overcommitted volume to HELD. Its limit is lifted step by step, so it holds for writers. It stays for
+# `$reserved` bytes.
 sub take_limited {
-  my ($balloon, $less) = @_;
+  my ($balloon, $less, $reserved) = @_;
   my $block_bytes = (space_of($held))[2];
-  my ($limit, $reserve) = ('/sys/fs/ext4/' . device_of($held) . '/reserved_clusters', metadata_reserve($block_bytes));
+  my ($limit, $reserve) = ('/sys/fs/ext4/' . device_of($held) . '/reserved_clusters', metadata_reserve($block_bytes) + $reserved);
   for (my $excess = int($less / $block) * $block; $excess > 0;) {
     my $step = min($excess, $gibibyte / 4);
     $excess -= $step;
@@ -342,15 +343,36 @@ sub take_limited {
   set($limit, $reserve / $block_bytes);
 }
 
+# The bytes in the page cache that have no blocks in the volume yet.
+sub dirty_bytes { first_number('/sys/fs/ext4/' . device_of($held) . '/delayed_allocation_blocks') * (space_of($held))[2] }
+
+# Allocates everything outside HELD on a full disk, at the expense of HELD's allocated blocks. False when they are used up.
+sub exchange_held {
+  my ($image, $balloon, $stored) = @_;
+  my @held = ranges_of($balloon);
+  my @free = free_ranges($balloon);
+  # First the blocks that files have, then those that the page cache will be written to.
+  my @wanted = (outside(@$stored, @held, @free), outside(@$stored, @held, outside(@free)));
+  return exchange($image, stored_pieces($stored, @held), @wanted);
+}
+
+# A write starts writeback if ext4 has fewer than twice as many free blocks as the page cache needs, and on a full disk that writeback
+# would fail. So twice as many are allocated before HELD takes the rest, if FILE has the space.
+sub prepare_writeback {
+  my ($image, $balloon) = @_;
+  my $dirty = dirty_bytes();
+  return if !$dirty || spare_bytes($image) + (-s $balloon) < $dirty;
+  my @stored = stored_ranges($image) or return;
+
+  take_limited($balloon, unlimited_free() - $dirty, $dirty);
+  exchange_held($image, $balloon, \@stored);
+}
+
 # Allocates everything outside HELD, and nothing inside. False when the disk has no space for that.
 sub reallocate {
   my ($image, $balloon) = @_;
   if (disk_free() < $full_bytes && (my @stored = stored_ranges($image))) {
-    my @held = ranges_of($balloon);
-    my @free = free_ranges($balloon);
-    # First the blocks that files have, then those that the page cache will be written to.
-    my @wanted = (outside(@stored, @held, @free), outside(@stored, @held, outside(@free)));
-    exchange($image, stored_pieces(\@stored, @held), @wanted) or return 0;
+    exchange_held($image, $balloon, \@stored) or return 0;
     return_to_disk($image, extents($balloon, 0, -s $balloon));
     return 1;
   }
@@ -362,17 +384,16 @@ sub reallocate {
 sub end_overcommitment {
   my ($image, $balloon, $wanted, $total) = @_;
   # The page cache is written in any case.
-  my $dirty = first_number('/sys/fs/ext4/' . device_of($held) . '/delayed_allocation_blocks') * (space_of($held))[2];
-  my $held_min = volume_bytes() - ($total + $dirty + $tolerance);
+  my $held_min = volume_bytes() - ($total + dirty_bytes() + $tolerance);
 
   # Another program may take the space that the volume has just returned, so each further attempt leaves less.
   for my $part (disk_free() < $full_bytes ? 0 : (1, 1 / 4, 0)) {
-    my $free = unlimited_free();
-    my $most = $free - max(0, $held_min - (-s $balloon));
+    my $most = unlimited_free() - max(0, $held_min - (-s $balloon));
     last if $most < -$tolerance;
 
     my $kept = max(0, min($wanted, $most));
-    take_limited($balloon, $free - $kept * $part);
+    prepare_writeback($image, $balloon) if $part == 0;
+    take_limited($balloon, unlimited_free() - $kept * $part, 0);
     next if (-s $balloon) + $tolerance < $held_min || !reallocate($image, $balloon);
     # Writers get what the other program leaves.
     give($image, $balloon, int($kept / $block) * $block) if $part == 0;
