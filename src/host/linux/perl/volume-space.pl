@@ -335,7 +335,9 @@ sub take_limited {
   my $block_bytes = (space_of($held))[2];
   my ($limit, $reserve) = ('/sys/fs/ext4/' . device_of($held) . '/reserved_clusters', metadata_reserve($block_bytes) + $reserved);
   for (my $excess = int($less / $block) * $block; $excess > 0;) {
-    my $step = min($excess, $gibibyte / 4);
+    # ext4 counts a running allocation as page cache, so one of more than a third of the rest could start writeback.
+    my $quarter = int(min($excess, $gibibyte) / 4 / $block) * $block;
+    my $step = min($excess, max($quarter, 1 << 18));
     $excess -= $step;
     set($limit, ($reserve + $excess) / $block_bytes);
     allocate($balloon, 0, -s $balloon, $step);
