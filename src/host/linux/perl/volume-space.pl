@@ -328,8 +328,8 @@ sub overcommit {
   }
 }
 
-# Moves free bytes of an overcommitted volume to HELD. Its limit is lifted step by step, so it holds for writers. It stays for
-# `$reserved` bytes.
+# Moves free bytes of an overcommitted volume to HELD. Its limit is lifted step by step, so it holds for writers. Afterwards it
+# still keeps `$reserved` free bytes from them.
 sub take_limited {
   my ($balloon, $less, $reserved) = @_;
   my $block_bytes = (space_of($held))[2];
@@ -367,6 +367,7 @@ sub prepare_writeback {
   my @stored = stored_ranges($image) or return;
 
   take_limited($balloon, unlimited_free() - $dirty, $dirty);
+  # If this fails, `reallocate` tries again with fewer blocks, and decides.
   exchange_held($image, $balloon, \@stored);
 }
 
