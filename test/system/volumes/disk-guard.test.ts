@@ -177,6 +177,19 @@ for (const type of ['ext4', 'xfs'] as const) {
     assert.is(syncError, undefined);
   });
 
+  testOfExt4(
+    `${type}: unsynced writes that its allocated space could not protect are written back while the disk has room`,
+    withVolume(async (on, point) => {
+      const [file, data] = [join(point, 'upload'), randomBytes(160 * mebibyte)];
+      const counter = `/sys/fs/ext4/${on.disk.space.list()[0]?.loop}/delayed_allocation_blocks`;
+      writeFileSync(file, data);
+      await until('its blocks are allocated', () => Number(readFileSync(counter, 'utf8')) * 4_096 < 64 * mebibyte);
+
+      assert.ok(isOvercommitted(on));
+      await assertStored(on, new Map([[file, data]]));
+    }),
+  );
+
   test(
     `${type}: a volume is paused on a disk without a free block, and resumes when there is space`,
     withVolume(async (on, point) => {

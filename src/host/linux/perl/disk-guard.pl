@@ -11,9 +11,10 @@
 use strict;
 use warnings;
 use Errno qw(EBUSY EEXIST EINVAL);
-use Fcntl qw(F_SETFD LOCK_EX);
+use Fcntl qw(F_SETFD LOCK_EX LOCK_SH);
 use File::Basename qw(basename dirname);
 require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/devices.pl}r);
 require(__FILE__ =~ s{[^/]+$}{shared/min-max.pl}r);
 require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
 
@@ -31,6 +32,8 @@ my ($held, $paused) = ("$volumes.held", "$volumes.paused");
 my $write_rate = 2 << 30;
 my ($interval_min, $interval_max) = (0.02, 0.1);
 my $spare_min = 64 << 20;
+# A page cache of up to this size is left to the kernel.
+my $dirty_min = 16 << 20;
 # How long a volume's lock may stay taken before it is paused, and before a paused one is thawed for the lock's holder.
 my ($running_lock_seconds, $paused_lock_seconds) = (1, 5);
 # An upgrade or a rollback may replace or remove the file.
@@ -82,12 +85,15 @@ sub mount_markers {
 
 sub is_overcommitted { -k "$held/$_[0]" }
 sub is_paused { -d "$paused/$_[0]" }
+sub stored_file { -e "$option{replicas}/$_[0]" ? "$option{replicas}/$_[0]" : "$volumes/$_[0]" }
+
+# The mounts of volume-space.pl have no writers.
+sub has_pods { scalar grep { dirname($_) ne $held } ext4_mount_points($_[0]) }
 
 # A file that cannot be inspected counts as unsafe.
 sub needs_free_space {
   my ($name) = @_;
-  my $file = -e "$option{replicas}/$name" ? "$option{replicas}/$name" : "$volumes/$name";
-  open(my $output, '-|', 'perl', @option{qw(cow_program statfs fallocate)}, 'inspect', $file) or return 1;
+  open(my $output, '-|', 'perl', @option{qw(cow_program statfs fallocate)}, 'inspect', stored_file($name)) or return 1;
   return (<$output> // '') ne 'none';
 }
 
@@ -172,9 +178,7 @@ sub withhold {
 # One step of a volume through its states.
 sub update {
   my ($name, $device, $free, $count) = @_;
-  # The mounts of volume-space.pl have no writers.
-  my $has_pods = $device && grep { dirname($_) ne $held } ext4_mount_points($device);
-  return is_paused($name) && resume($name, $device) unless $has_pods;
+  return is_paused($name) && resume($name, $device) unless $device && has_pods($device);
 
   withhold($name, $device, $free, $count) if $count && is_overcommitted($name) && !is_paused($name);
   my $is_inspected = $free < $option{ is_paused($name) ? 'cow_resume' : 'cow_pause' };
@@ -184,6 +188,46 @@ sub update {
 
   # The next step waits for this process.
   sleep 1 if $is_inspected || is_paused($name) || is_overcommitted($name);
+}
+
+# The bytes in the page cache that have no blocks in the volume yet. 0 if it has been unmounted.
+sub dirty_bytes {
+  my ($name) = @_;
+  my ($block) = blocks_of("$held/$name") or return 0;
+  return (eval { delayed_blocks("$held/$name") } // 0) * $block;
+}
+
+# On a full disk, `withhold` saves the page cache only if twice its size is allocated and free. So a cache that approaches that is
+# written back now, while the disk has room.
+sub limit_page_cache {
+  my ($name) = @_;
+  open(my $balloon, '<', "$held/$name") or return;
+  # `release` waits for this lock, since its unmount would fail.
+  flock($balloon, LOCK_SH);
+  my $device = device_of("$held/$name");
+  return unless has_pods("/dev/$device");
+
+  # The free blocks exclude those that the page cache needs.
+  my ($block, undef, $free) = blocks_of("$held/$name") or return;
+  my $spare = (stat stored_file($name))[12] * 512 - (device_bytes($device) - $free * $block);
+  system('sync', '--file-system', "$held/$name") if dirty_bytes($name) > $spare / 2;
+}
+
+# Runs one task of a volume in a child process, since freezing or flushing it may take long.
+sub start_child {
+  my ($children, $name, $task) = @_;
+  return if $children->{$name};
+  my $child = fork // return;
+  if ($child == 0) {
+    $task->();
+    exit 0;
+  }
+  $children->{$name} = $child;
+}
+
+sub reap {
+  my ($children, $no_hang) = ($_[0], 1);
+  delete @$children{grep { waitpid($children->{$_}, $no_hang) != 0 } keys %$children};
 }
 
 my $is_signalled = 0;
@@ -196,28 +240,29 @@ syswrite($ready, $is_ready ? "ready\n" : $why);
 close $ready;
 exit 1 unless $is_ready;
 
-# Each volume is handled by a child process, since freezing one may take long.
-my %children;
-my $no_hang = 1;
+my (%updates, %flushes);
+my $cache_checked_at = 0;
 my $threshold = max($option{cow_pause}, $option{withhold});
 while (defined(my $free = free_bytes())) {
-  delete @children{grep { waitpid($children{$_}, $no_hang) != 0 } keys %children};
+  reap($_) for \%updates, \%flushes;
   my $is_low = $is_signalled || $free < $option{withhold};
   $is_signalled = 0;
   my @overcommitted = $is_low ? grep { is_overcommitted($_) } names_in($held) : ();
   my @names = (names_in($paused), @overcommitted);
   # The mount would keep the disk from being unmounted.
-  system('umount', '--lazy', $paused) if !@names && !%children && has_tmpfs();
+  system('umount', '--lazy', $paused) if !@names && !%updates && has_tmpfs();
   my %devices = $free < $option{cow_pause} || @names ? devices() : ();
   for my $name (@names, $free < $option{cow_pause} ? keys %devices : ()) {
-    next if $children{$name};
-    my $child = fork // next;
-    if ($child == 0) {
-      update($name, $devices{$name}, $free, scalar @overcommitted);
-      exit 0;
-    }
-    $children{$name} = $child;
+    start_child(\%updates, $name, sub { update($name, $devices{$name}, $free, scalar @overcommitted) });
   }
+
+  if (!$is_low && $cache_checked_at != time) {
+    $cache_checked_at = time;
+    for my $name (grep { is_overcommitted($_) && dirty_bytes($_) > $dirty_min } names_in($held)) {
+      start_child(\%flushes, $name, sub { limit_page_cache($name) });
+    }
+  }
+
   my $interval = $free < $threshold ? $interval_max : ($free - $threshold) / $write_rate;
   select(undef, undef, undef, max($interval_min, min($interval_max, $interval)));
 }

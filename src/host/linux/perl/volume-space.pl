@@ -20,6 +20,7 @@ use Errno qw(EBUSY ENOSPC EOPNOTSUPP);
 use Fcntl qw(:DEFAULT :flock S_IRUSR S_ISVTX S_IWUSR);
 use File::Basename qw(basename dirname);
 require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/devices.pl}r);
 require(__FILE__ =~ s{[^/]+$}{shared/extents.pl}r);
 require(__FILE__ =~ s{[^/]+$}{shared/min-max.pl}r);
 require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
@@ -93,12 +94,6 @@ sub extents {
   return @found;
 }
 
-# MAJOR:MINOR of a device.
-sub number_of {
-  my ($device) = @_;
-  return sprintf('%d:%d', $device >> 8 & 0xfff, $device & 0xff | $device >> 12 & 0xfff00);
-}
-
 # Mount points of the volume, besides its own.
 sub mounts {
   my $number = number_of((stat $held)[0]);
@@ -116,15 +111,8 @@ sub space_of {
 sub free_bytes { (space_of($held))[0] }
 sub disk_free { (space_of(dirname($file)))[1] }
 
-sub device_of { basename(readlink('/sys/dev/block/' . number_of((stat $_[0])[0]))) }
-
-sub first_number {
-  open(my $text, '<', $_[0]) or die "$_[0]: $!\n";
-  return (split ' ', <$text>)[0];
-}
-
 # FILE is larger while an expansion is pending.
-sub volume_bytes { first_number('/sys/block/' . device_of($held) . '/size') * 512 }
+sub volume_bytes { device_bytes(device_of($held)) }
 
 # The bytes that ext4 keeps for its own metadata, by default.
 sub metadata_reserve {
@@ -346,7 +334,7 @@ sub take_limited {
 }
 
 # The bytes in the page cache that have no blocks in the volume yet.
-sub dirty_bytes { first_number('/sys/fs/ext4/' . device_of($held) . '/delayed_allocation_blocks') * (space_of($held))[2] }
+sub dirty_bytes { delayed_blocks($held) * (space_of($held))[2] }
 
 # Allocates everything outside HELD on a full disk, at the expense of HELD's allocated blocks. False when they are used up.
 sub exchange_held {
@@ -564,9 +552,17 @@ sub adjust {
   else { end_overcommitment($image, $balloon, $bytes, $before + $added) }
 }
 
+# The guard keeps HELD's mount busy while it flushes the page cache.
+sub wait_for_flush {
+  open(my $balloon, '<', $held) or return;
+  flock($balloon, LOCK_EX);
+  close $balloon;
+}
+
 if ($command eq 'release') {
   # A failed volume must be released too.
   eval { adjust(); 1 } or print STDERR $@;
+  wait_for_flush();
   run('umount', $held);
   unlink $held;
 } else {
