@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -79,6 +79,24 @@ async function holdLock(on: TestDisk, last = ':'): Promise<() => Promise<unknown
     child.stdin.end();
     return once(child, 'exit');
   };
+}
+
+const heldFileOf = (on: TestDisk) => join(on.root, 'volumes.held', 'db.ext4');
+
+/** Holds the opposite lock on the balloon until somebody waits for this one: a flush for READ, a release for WRITE. */
+async function blockUntilRequested(on: TestDisk, lock: 'READ' | 'WRITE', act = async () => {}): Promise<void> {
+  const held = heldFileOf(on);
+  const waiter = new RegExp(`-> FLOCK +ADVISORY +${lock} \\d+ 07:\\w+:${statSync(held).ino} `);
+  const child = spawn('flock', [lock === 'READ' ? '--exclusive' : '--shared', held, 'sh', '-c', 'echo; read line']);
+  await once(child.stdout, 'data');
+
+  const acted = act();
+  try {
+    await until(`a ${lock} lock is requested`, () => waiter.test(readFileSync('/proc/locks', 'utf8')));
+  } finally {
+    child.stdin.end();
+    await Promise.all([acted, once(child, 'exit')]);
+  }
 }
 
 async function assertBeginsWith(file: string, data: Buffer): Promise<void> {
@@ -187,6 +205,27 @@ for (const type of ['ext4', 'xfs'] as const) {
 
       assert.ok(isOvercommitted(on));
       await assertStored(on, new Map([[file, data]]));
+    }),
+  );
+
+  testOfExt4(
+    `${type}: a page cache whose size is unreadable is flushed`,
+    withVolume(async (on) => {
+      const counters = `/sys/fs/ext4/${on.disk.space.list()[0]?.loop}`;
+      run('mount', '-t', 'tmpfs', 'tmpfs', counters);
+      try {
+        await blockUntilRequested(on, 'READ');
+      } finally {
+        run('umount', counters);
+      }
+    }),
+  );
+
+  testOfExt4(
+    `${type}: a volume is released only after the guard has flushed it`,
+    withVolume(async (on) => {
+      await blockUntilRequested(on, 'WRITE', () => on.unmountAll());
+      assert.not.ok(existsSync(heldFileOf(on)));
     }),
   );
 

@@ -190,11 +190,11 @@ sub update {
   sleep 1 if $is_inspected || is_paused($name) || is_overcommitted($name);
 }
 
-# The bytes in the page cache that have no blocks in the volume yet. 0 if it has been unmounted.
+# The bytes in the page cache that have no blocks in the volume yet. If the counter is unreadable, that may be the whole volume.
 sub dirty_bytes {
   my ($name) = @_;
-  my ($block) = blocks_of("$held/$name") or return 0;
-  return (eval { delayed_blocks("$held/$name") } // 0) * $block;
+  my ($block, $blocks) = blocks_of("$held/$name") or return 0;
+  return (eval { delayed_blocks("$held/$name") } // $blocks) * $block;
 }
 
 # On a full disk, `withhold` saves the page cache only if twice its size is allocated and free. So a cache that approaches that is
@@ -210,6 +210,7 @@ sub limit_page_cache {
   # The free blocks exclude those that the page cache needs.
   my ($block, undef, $free) = blocks_of("$held/$name") or return;
   my $spare = (stat stored_file($name))[12] * 512 - (device_bytes($device) - $free * $block);
+  # The kernel logs a failed writeback, and reports it to the writer's fsync. What is still cached is tried again in a second.
   system('sync', '--file-system', "$held/$name") if dirty_bytes($name) > $spare / 2;
 }
 
