@@ -1,4 +1,5 @@
 /** What a node has counted lately for its pods and in its Ingress proxy. See docs/adr/0072-diagnosis.md. */
+import { durationText } from '../values/words.ts';
 
 /** Returns `PodCounters[]`, only of the pods that have hit a limit, lost readiness, or stray data. */
 export const podCountersPath = '/pod-counters';
@@ -7,6 +8,7 @@ export const backendCountersPath = '/backend-counters';
 
 /** Older failures no longer count. */
 export const recentMs = 10 * 60_000;
+export const lately = `in the last ${durationText(recentMs / 1_000)}`;
 
 export interface PodCounters {
   uid: string;

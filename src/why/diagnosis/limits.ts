@@ -1,19 +1,17 @@
 /** The limits that a running pod has hit, by the counters of its node. */
 import { remedy } from '../../machinery/diagnosis/advice.ts';
-import { type ContainerCounters, type FullVolume, type PodCounters, recentMs } from '../../machinery/diagnosis/counters.ts';
+import type { ContainerCounters, FullVolume, PodCounters } from '../../machinery/diagnosis/counters.ts';
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
-import { amountText, counted, durationText } from '../../machinery/values/words.ts';
+import { amountText, counted } from '../../machinery/values/words.ts';
 import { claimNameOf } from '../../machinery/volumes/pod-claims.ts';
 import { type Cause, cause, type Diagnosis, joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
+import { flapsMin, readinessFindings } from './readiness.ts';
 import { isData, strayDataFindings } from './stray-data.ts';
 import { allContainers } from './subject.ts';
 
-export const lately = `in the last ${durationText(recentMs / 1_000)}`;
-
 /** A period takes 100 ms. Short bursts are throttled under most limits. */
 const throttling = { cause: { periods: 100, share: 0.5 }, note: { periods: 10, share: 0.25 } };
-const flapsMin = 2;
 /** Not every host and CSI driver can expand a mounted volume. */
 const expansionFix = 'expand the PVC (spec.resources.requests.storage), and if it does not grow, stop all its pods until it has';
 
@@ -36,9 +34,11 @@ export async function limitFindings(pod: Pod, sources: Sources): Promise<Diagnos
   const isServer = isThrottled && (await serves(pod, sources));
   const ofContainers = allContainers(pod).flatMap((container) => {
     const own = counters.containers.find(({ name }) => name === container.name);
-    return own ? [oomKills(pod, container, own), cpuThrottling(pod, container, own, isServer), flapping(own)] : [];
+    return own ? [oomKills(pod, container, own), cpuThrottling(pod, container, own, isServer)] : [];
   });
-  return joinDiagnoses([{ causes }, ...ofContainers, await strayDataFindings(pod, counters.strayData ?? [], sources)]);
+  const ofProbes = await Promise.all(counters.containers.map((own) => readinessFindings(pod, own, sources)));
+  const ofStrayData = await strayDataFindings(pod, counters.strayData ?? [], sources);
+  return joinDiagnoses([{ causes }, ...ofContainers, ...ofProbes, ofStrayData]);
 }
 
 export const pidLimitCause = (why: string): Cause =>
@@ -119,11 +119,4 @@ function cpuThrottling(
   return isServer && reaches(throttling.cause)
     ? { causes: [cause('cpu-throttled', why, remedy('remove-cpu-limit', 'raise or remove its CPU limit'))] }
     : { notes: [why] };
-}
-
-function flapping({ name, readinessLosses }: ContainerCounters): Diagnosis {
-  if (readinessLosses === 0) return {};
-  const why = `container ${name} became unready ${counted(readinessLosses, 'time')} ${lately}, because its readiness probe failed`;
-  if (readinessLosses < flapsMin) return { notes: [why] };
-  return { causes: [cause('readiness-flaps', why, "make the check reliable, or raise the probe's failureThreshold")] };
 }

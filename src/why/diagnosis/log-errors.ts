@@ -1,10 +1,9 @@
 /** Errors in the recent log of a container that keeps running. Most programs log some, and work. */
 import { adviceText } from '../../machinery/diagnosis/advice.ts';
-import { recentMs } from '../../machinery/diagnosis/counters.ts';
+import { lately, recentMs } from '../../machinery/diagnosis/counters.ts';
 import { counted } from '../../machinery/values/words.ts';
 import type { Cause, CauseCode, Diagnosis } from '../explanation.ts';
 import { logExcerpt } from '../log-excerpt.ts';
-import { lately } from './limits.ts';
 import { logCause } from './log-causes.ts';
 import type { Subject } from './subject.ts';
 import { errorsIn, isWarning, type Symptom } from './symptoms.ts';

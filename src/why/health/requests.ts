@@ -1,9 +1,8 @@
 /** What the Ingress proxies of all nodes have counted for some backends. */
 import { remedy } from '../../machinery/diagnosis/advice.ts';
-import type { BackendCounters, RequestFailure } from '../../machinery/diagnosis/counters.ts';
+import { type BackendCounters, lately, type RequestFailure } from '../../machinery/diagnosis/counters.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import { amountText, counted } from '../../machinery/values/words.ts';
-import { lately } from '../diagnosis/limits.ts';
 import { type Cause, cause, type Diagnosis, joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 
