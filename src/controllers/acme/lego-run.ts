@@ -1,5 +1,6 @@
-/** Creates the Job of an attempt by DNS-01, and reads its outcome. */
+/** Creates the Job of an attempt by DNS-01, reads its outcome, and deletes leftovers. */
 import { errorMessage } from '../../lib/errors.ts';
+import type { Client } from '../../machinery/client/client.ts';
 import type { KubeObject, Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
@@ -43,4 +44,12 @@ export async function runJob(
     if (!isRefused && clock.wallMs() - attempt.startedMs < startTimeoutMs) throw error;
     return { reason: `Failed to create lego's Job: ${errorMessage(error)}` };
   }
+}
+
+/** For an order without an attempt. It forgets its Job before that is deleted, and the leader may stop in between. */
+export async function deleteEndedJobs(client: Client, record: Secret, signal: AbortSignal): Promise<void> {
+  const options = { namespace: acmeNamespace, signal };
+  const { items } = await client.list(r.jobs, { ...options, labelSelector: orderLabel });
+  for (const { metadata } of items.filter((job) => job.metadata.ownerReferences?.[0]?.uid === record.metadata.uid))
+    await ifFound(client.delete(r.jobs, metadata.name, { ...options, propagationPolicy: 'Background' }));
 }

@@ -27,7 +27,7 @@ import { OrderBudget, type Wait } from './budget.ts';
 import { AcmeError } from './connection.ts';
 import { pollOrder } from './http-order.ts';
 import { credentialsAnnotation, type Outcome } from './lego-job.ts';
-import { runJob } from './lego-run.ts';
+import { deleteEndedJobs, runJob } from './lego-run.ts';
 import { backoffLeftMs, directoryOf, dueInMs, mustWait, refusalOf, renewalMs, requestOf } from './plan.ts';
 import { certificateId, type RenewalAdvice, RenewalInfo } from './renewal-info.ts';
 import { encoded, fullQuota, readSecret, secretOfClass, writeCertificate, writeOrder } from './secrets.ts';
@@ -89,6 +89,7 @@ export class Orders {
     const stored = orderIn(record);
     if (stored?.job ?? stored?.http) this.#running.add(target);
     else this.#running.delete(target);
+    if (record && stored && !this.#running.has(target)) await deleteEndedJobs(client, record, signal);
 
     const one = this.wanted.get(target);
     if (!one) return this.#forget(target, stored, signal);

@@ -44,6 +44,25 @@ test('a stuck Job blocks no other order, and times out; equal orders of a namesp
   assert.equal([(await acme.order('stuck'))?.failure?.count, await acme.jobs()], [1, []]);
 });
 
+for (const result of ['failure', 'undeliverable certificate'])
+  test(`a Job is deleted although its leader stopped after it had stored the ${result}`, async () => {
+    using acme = await world();
+    const metadata = { name: 'web', annotations: { 'kontiki.io/acme-hosts': '' } };
+    await acme.client.create(r.secrets, { metadata, immutable: true }, tenant);
+    await acme.want('web', 'a.test');
+    await acme.want('other', 'b.test');
+
+    const remove = acme.client.delete;
+    acme.client.delete = () => Promise.reject(new Error('stopped'));
+    const ended = result === 'failure' ? acme.exit('web', 1, 'REFUSED') : acme.issue('web');
+    assert.is(await ended.catch(({ message }) => message), 'stopped');
+    acme.client.delete = remove;
+
+    await acme.settle();
+    const names = (await acme.jobs()).map((job) => job.metadata.name);
+    assert.equal(names, [(await acme.order('other'))?.job?.name]);
+  });
+
 test('a certificate that cannot be stored is kept, and not ordered again', async () => {
   using acme = await world();
   const metadata = { name: 'web', annotations: { 'kontiki.io/acme-hosts': '' } };
