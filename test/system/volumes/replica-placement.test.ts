@@ -52,8 +52,12 @@ test.before.each(async (context) => {
 });
 
 test.after.each(async ({ dir, volume }) => {
-  spawnSync('umount', ['-i', '--lazy', join(dir, file)]);
-  await volume.replica.close();
+  try {
+    // It waits for the end of the term, which still writes files after the unmount.
+    await volume.close();
+  } finally {
+    spawnSync('umount', ['-i', '--lazy', join(dir, file)]);
+  }
   rmSync(dir, { recursive: true });
 });
 
