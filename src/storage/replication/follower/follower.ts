@@ -13,6 +13,8 @@ import { ApplicationLoad } from '../resync/application-load.ts';
 import { FollowerSession, failure, type WriterChannel } from './follower-session.ts';
 
 type Hello = Extract<ToReplica, { type: 'hello' }>;
+/** Resolves with true once no write of this node's own terms is in flight, and with false if such a term is active. */
+type Admission = () => Promise<boolean>;
 
 /** The error for a writer whose term is over. */
 export const staleTerm = 'ESTALE';
@@ -54,7 +56,7 @@ export class Follower {
   }
 
   /** Resolves when the connection has closed and its requests have finished. */
-  async follow(channel: WriterChannel): Promise<void> {
+  async follow(channel: WriterChannel, admit: Admission = async () => true): Promise<void> {
     const messages = channel.received[Symbol.asyncIterator]();
     try {
       const first = await messages.next();
@@ -68,7 +70,7 @@ export class Follower {
       // The same writer may have lost its connection silently.
       this.#channel?.close();
       this.#channel = channel;
-      await this.#serial.run('writer', () => this.#serve(channel, hello, messages));
+      await this.#serial.run('writer', () => this.#serve(channel, hello, messages, admit));
     } finally {
       channel.close();
       if (this.#channel === channel) this.#channel = undefined;
@@ -103,7 +105,7 @@ export class Follower {
     });
   }
 
-  async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToReplica>): Promise<void> {
+  async #serve(channel: WriterChannel, hello: Hello, messages: AsyncIterator<ToReplica>, admit: Admission): Promise<void> {
     const session = new FollowerSession({
       replica: this.#replica,
       channel,
@@ -116,7 +118,7 @@ export class Follower {
     });
 
     try {
-      if (!(await session.heartbeat.track(this.#greet(channel, hello)))) return;
+      if (!(await session.heartbeat.track(this.#greet(channel, hello, admit)))) return;
       await session.run(hello, messages);
     } catch (error) {
       session.fail(error);
@@ -140,7 +142,8 @@ export class Follower {
     return covers(writer, own) ? undefined : newerData;
   }
 
-  async #greet(channel: WriterChannel, hello: Hello): Promise<boolean> {
+  async #greet(channel: WriterChannel, hello: Hello, admit: Admission): Promise<boolean> {
+    const isAdmitted = await admit();
     const { term, line, mark, size, state: writer } = hello;
     const { regions } = this.#replica;
     const own = regions.state;
@@ -149,6 +152,8 @@ export class Follower {
       channel.send(failure(0, refusal));
       return false;
     }
+    if (!isAdmitted) return false;
+
     // The record may list it as in sync although its disk was rolled back to an image.
     const isOutdated = own.history !== undefined && !covers(own, writer);
     // A partial replica accepts any writer. One that was rolled back has reused its marks for other writes.

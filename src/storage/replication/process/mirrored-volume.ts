@@ -49,6 +49,13 @@ export class MirroredVolume {
   readonly #serial = new KeyedMutex();
   readonly #follower: Follower;
   #served: { writer: Writer; mounted: MountedFile; isFenced?: boolean } | undefined;
+  /**
+   * This node's latest writer. It outlives the mount: it may still be closing, or have writes in flight on a slow disk.
+   * Invariant: no other writer, local or remote, changes the replica until this one has stopped and settled.
+   */
+  #lastWriter: Writer | undefined;
+  /** Invariant: no remote writer is admitted between a takeover and the creation of its writer. */
+  #isTakingOver = false;
   #keptUntilMs = 0;
 
   constructor(options: MirroredVolumeOptions) {
@@ -91,19 +98,13 @@ export class MirroredVolume {
   /** Mounts the volume for a term that this node has begun. StorageError 'Volume' when its replica does not match the record. */
   serve(record: ReplicaRecord): Promise<void> {
     return this.#serial.run('place', async () => {
-      const { file, random, replica, nodeName } = this.#options;
+      const { file, replica, nodeName } = this.#options;
       const { line } = replica.regions.state;
       if (this.#served?.writer.record.term === record.term) return;
       if (this.#served) throw new StorageError('Volume', `the previous writer term of ${file} is still active on this node`);
       if (line > record.line || !isUsable(replica.regions.state))
         throw new StorageError('Volume', `the replica of ${file} is missing from the disk of ${nodeName}`);
-      await this.#follower.takeOver(record);
-      const writer = new Writer({
-        ...this.#options,
-        record,
-        timeline: randomBytes(random, 8).toString('hex'),
-        connect: this.#connector(record.term),
-      });
+      const writer = await this.#takeOver(record);
       try {
         const mounted = await this.#options.mountPoint.mount(servedBy(writer, replica));
         this.#served = { writer, mounted };
@@ -118,6 +119,23 @@ export class MirroredVolume {
     });
   }
 
+  async #takeOver(record: ReplicaRecord): Promise<Writer> {
+    this.#isTakingOver = true;
+    try {
+      await this.#lastWriter?.settled();
+      await this.#follower.takeOver(record);
+      this.#lastWriter = new Writer({
+        ...this.#options,
+        record,
+        timeline: randomBytes(this.#options.random, 8).toString('hex'),
+        connect: this.#connector(record.term),
+      });
+      return this.#lastWriter;
+    } finally {
+      this.#isTakingOver = false;
+    }
+  }
+
   #connector(term: number): WriterOptions['connect'] {
     const { requestEndpoint, connect, clock } = this.#options;
     const endpoints = new EndpointCache((node, signal) => requestEndpoint(node, term, signal), clock);
@@ -130,7 +148,7 @@ export class MirroredVolume {
   }
 
   follow(record: ReplicaRecord): void {
-    this.#served?.writer.follow(record);
+    this.#lastWriter?.follow(record);
   }
 
   /** Fences the volume: all further local I/O fails. */
@@ -152,10 +170,17 @@ export class MirroredVolume {
 
   /** Serves a remote writer. Resolves when it disconnects. */
   async accept(channel: Channel<FromReplica, ToReplica>): Promise<void> {
-    const writer = this.#served?.writer;
-    if (writer && !writer.isStopped) return channel.close();
-    await writer?.settled();
-    await this.#follower.follow(channel);
+    if (this.#isWriting) return channel.close();
+    await this.#follower.follow(channel, async () => {
+      // A local term may have begun while the connection waited for its turn.
+      if (this.#isTakingOver || this.#isWriting) return false;
+      await this.#lastWriter?.settled();
+      return true;
+    });
+  }
+
+  get #isWriting(): boolean {
+    return this.#lastWriter !== undefined && !this.#lastWriter.isStopped;
   }
 
   /** Ends the term unless the volume is open. Returns true if no term is active. */

@@ -75,7 +75,7 @@ export class MemoryReplica implements VolumeReplica {
   async dropCache(): Promise<void> {}
 }
 
-export function connectTo(follower: Follower): Channel<ToReplica, FromReplica> {
+export function connectTo(follower: Pick<Follower, 'follow'>): Channel<ToReplica, FromReplica> {
   const requests = new PassThrough({ objectMode: true });
   const replies = new PassThrough({ objectMode: true });
   const channel = (sent: PassThrough, received: PassThrough) => ({
