@@ -213,7 +213,7 @@ export class Writer {
     this.#record = record;
     this.#updateMembers();
     this.#health.scheduleCheck();
-    if (record.term !== this.#term || record.writer !== this.#options.nodeName) this.stop();
+    if (!this.#isOwnTerm(record)) this.stop();
     if (this.isStopped) return;
     // A replica that has left the in-sync set learns of it from the next hello.
     for (const [node, link] of this.#links) if (!this.#isReplica(node) || left.includes(node)) link.close();
@@ -250,6 +250,7 @@ export class Writer {
   }
 
   async resize(size: number): Promise<void> {
+    this.#stopping.signal.throwIfAborted();
     const needed = this.#needed;
     const pending = [...this.#links].map(async ([node, link]) => {
       try {
@@ -375,6 +376,10 @@ export class Writer {
     this.#members = [this.#joinAttempts, ...this.#needed.toSorted()].join();
   }
 
+  #isOwnTerm({ term, writer }: ReplicaRecord): boolean {
+    return term === this.#term && writer === this.#options.nodeName;
+  }
+
   #isReplica(node: string): boolean {
     return this.#record.current.includes(node) || this.#record.behind[node] !== undefined;
   }
@@ -384,6 +389,8 @@ export class Writer {
       this.#stopping.signal.throwIfAborted();
       const record = await this.#options.change(change);
       this.follow(record);
+      // A response is never outdated. If `follow` has taken it for that, the cluster was restored.
+      if (!this.#isOwnTerm(record)) this.stop();
       return this.#record;
     });
   }

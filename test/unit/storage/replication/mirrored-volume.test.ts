@@ -16,7 +16,8 @@ import { connectTo, MemoryReplica } from './memory-replica.ts';
 const first = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'begin', node: 'a', at: new Date(0).toISOString() })!;
 const recordOf = (term: number) => ({ ...first, term });
 
-function volumeOnA() {
+/** Each change of the record returns `latest`. */
+function volumeOnA(latest = first) {
   const clock = new ManualClock();
   const replica = Object.assign(new MemoryReplica(), {
     facts: async () => ({ taken: 0, modifiedMs: 0 }),
@@ -37,7 +38,7 @@ function volumeOnA() {
       },
       async remove() {},
     },
-    change: async () => first,
+    change: async () => latest,
     requestEndpoint: () => Promise.reject(new Error('there is no other node')),
     connect: () => Promise.reject(new Error('there is no other node')),
     hasQuorum: async () => true,
@@ -141,6 +142,32 @@ test('an earlier writer that connects while a local term starts learns that it i
   await served;
   await settle();
   assert.equal(replies, [failure(0, staleTerm)]);
+});
+
+test('a writer that closes while the cluster is restored makes way for the next one', async () => {
+  const restored = changedReplicaRecord(first, { type: 'end', term: first.term, equal: false })!;
+  const { clock, volume, writeFromB, content } = volumeOnA(restored);
+  await volume.serve({ ...recordOf(2), step: 50, current: ['a', 'b'] });
+
+  // The last mark waits for b, which cannot be reached.
+  void volume.rest();
+  await clock.advance(60_000);
+  writeFromB(3, 'new');
+  await settle();
+  assert.is(content(), 'new');
+});
+
+test('a stopped writer does not resize the replica', async () => {
+  const { volume, replica, mounts } = volumeOnA();
+  await volume.serve(recordOf(2));
+  let isResized = false;
+  replica.resize = async () => {
+    isResized = true;
+  };
+
+  volume.fail();
+  assert.is(await mounts[0]!.resize(2 * replica.size).catch((error) => error.code), 'EIO');
+  assert.is(isResized, false);
 });
 
 test.run();
