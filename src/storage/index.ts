@@ -30,6 +30,7 @@ export type { HeldLeases } from './replication/leases/held-leases.ts';
 // For the daemon: replication between nodes, a full disk, and `kontiki reset`.
 
 export { pausedVolumes, thawPausedVolumes } from './local/disk-guard.ts';
+export { attachedRawDevices } from './local/raw-devices.ts';
 export { isReplica, type StoredVolume, storedVolumes, volumesDir } from './local/stored-volumes.ts';
 export { yieldTrashSync } from './local/trash-files.ts';
 export { replicationService, replicationSocketIn } from './replication/process/process-calls.ts';

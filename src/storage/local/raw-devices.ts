@@ -3,7 +3,7 @@
  * A pod holds the device while its device node is bind-mounted in the pod's directory, so the mount table shows which are in use.
  */
 
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { convertToNocow } from '../../host/linux/file-systems/copy-on-write.ts';
@@ -52,7 +52,7 @@ export class RawDevices {
   /** Releases the devices that no pod uses. */
   release(): Promise<void> {
     return this.#serialized(async () => {
-      const attached = await this.#attached();
+      const attached = await attachedRawDevices(this.#options.dir);
       if (attached.length === 0) return;
       const inUse = boundLoops(await readFile('/proc/self/mountinfo', 'utf8'));
       for (const name of attached) {
@@ -60,15 +60,18 @@ export class RawDevices {
       }
     });
   }
+}
 
-  async #attached(): Promise<string[]> {
-    const names = (await readdir('/sys/block')).filter((name) => name.startsWith('loop'));
-    const files = await Promise.all(names.map((name) => backingFile(name)));
-    return names.filter((_, index) => {
-      const file = files[index];
-      return file !== undefined && isRaw(file) && dirname(file) === this.#options.dir;
-    });
-  }
+/** The names of the loop devices of the raw volumes in `dir`. */
+export async function attachedRawDevices(dir: string): Promise<string[]> {
+  // The kernel reports a path without symlinks.
+  const resolved = await realpath(dir).catch(ignoring('ENOENT'));
+  const names = (await readdir('/sys/block')).filter((name) => name.startsWith('loop'));
+  const files = await Promise.all(names.map((name) => backingFile(name)));
+  return names.filter((_, index) => {
+    const file = files[index];
+    return file !== undefined && isRaw(file) && dirname(file) === resolved;
+  });
 }
 
 /** The file of a loop device; undefined when it has none. */

@@ -1,10 +1,11 @@
 /**
- * Removes what a node's daemon has created: processes, mounts, cgroups, data; PVC volumes only on request. Works without the
+ * Removes what a node's daemon has created: processes, mounts, devices, cgroups, data; PVC volumes only on request. Works without the
  * daemon, from what the kernel reports, so it also cleans up after a crash. A user's files and mounts next to Kontiki's stay.
  */
 
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { childCgroups, ingressCgroupOf, processesIn, removeCgroup } from '../../../agent/cgroups/cgroup-hierarchies.ts';
 import { leaveRuntime } from '../../../agent/cri/leave-runtime.ts';
 import { isAgentError } from '../../../agent/errors.ts';
@@ -14,7 +15,7 @@ import { foreignAgentNames } from '../../../data-dir/linux/agent-entries.ts';
 import { requireUnlocked } from '../../../data-dir/linux/lock.ts';
 import { foreignNames } from '../../../data-dir/linux/private-directory.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
-import { spawnSync } from '../../../host/linux/processes/spawn.ts';
+import { execFile, spawnSync } from '../../../host/linux/processes/spawn.ts';
 import { realDir } from '../../../host/linux/real-path.ts';
 import { tolerating } from '../../../lib/errors.ts';
 import { mountsAt } from '../../../lib/files/mount-table.ts';
@@ -22,7 +23,7 @@ import { syncNow } from '../../../lib/files/sync.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { destroy, type Removal, removeScratchSync } from '../../../lib/removal.ts';
 import { type Clock, delay, systemClock } from '../../../lib/time/clock.ts';
-import { isReplica, storedVolumes, thawPausedVolumes, volumesDir } from '../../../storage/index.ts';
+import { attachedRawDevices, isReplica, storedVolumes, thawPausedVolumes, volumesDir } from '../../../storage/index.ts';
 import { recordReset } from '../membership-file.ts';
 
 const cgroupMount = '/sys/fs/cgroup';
@@ -120,6 +121,8 @@ export async function clearNode(config: NodeConfig, clock: Clock = systemClock):
   // A runtime that could not stop a pod may remove it now.
   const left = stuck.length > 0 ? await leave() : [];
   removeHostEntries(realDir(pathsOf(config.dataDir).agent));
+  // Once a replicated volume is unmounted, its device no longer names it.
+  await detachRawVolumes(config);
   for (const directory of directoriesOf(config)) unmountBelow(directory);
   for (const root of roots) await removeCgroup(root, clock);
   return left;
@@ -153,6 +156,12 @@ export async function endContainers(config: NodeConfig, clock: Clock): Promise<v
 async function processesBelow(dir: string): Promise<number[]> {
   const below = (await childCgroups(dir)).map((name) => processesBelow(join(dir, name)));
   return [...(await processesIn(dir)), ...(await Promise.all(below)).flat()];
+}
+
+/** Unlike that of a file system, their loop device outlives its mounts, and would keep a deleted volume's data and space. */
+async function detachRawVolumes({ dataDir }: NodeConfig): Promise<void> {
+  const dir = join(pathsOf(dataDir).agent, volumesDir);
+  for (const name of await attachedRawDevices(dir)) await promisify(execFile)('losetup', ['--detach', `/dev/${name}`]);
 }
 
 /** Unmounts the latest and deepest mounts first. */

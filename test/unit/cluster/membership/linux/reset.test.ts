@@ -23,6 +23,7 @@ import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import { VolumeClaims } from '../../../../../src/storage/local/stored-volumes.ts';
 import { asRoot } from '../../../../support/as-root.ts';
+import { until } from '../../../../support/until.ts';
 import { test } from '../../../../support/uvu.ts';
 
 const reset = (config: NodeConfig, volumes: 'keep' | 'delete' = 'keep') => resetNode(config, volumes, silentLogger);
@@ -237,5 +238,34 @@ test('a reset logs what it removes and why', async () => {
   assert.equal(logged, [{ code: 'DataRemoved', target: dataDir, reason: { type: 'command', command: 'kontiki reset' } }]);
   assert.not.ok(existsSync(dataDir));
 });
+
+const losetup = (...args: string[]) => execFileSync('losetup', args, { encoding: 'utf8' }).trim();
+const devicesBelow = (dir: string) =>
+  JSON.parse(losetup('--list', '--json'))
+    .loopdevices.filter((device: Record<string, string>) => device['back-file']?.startsWith(dir))
+    .map(({ name }: { name: string }) => name);
+
+for (const volumes of ['keep', 'delete'] as const) {
+  asRoot(test)(`a reset detaches the node's raw volumes, and no other device (${volumes})`, async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'ktk-reset-'));
+    symlinkSync(dir, join(dir, 'link'));
+    const config = configOf(join(dir, 'link/data'));
+    const stored = join(pathsOf(config.dataDir).agent, 'volumes');
+    mkdirSync(stored, { recursive: true });
+    const [, theirs] = [join(stored, 'pvc-1.raw'), join(dir, 'theirs.raw')].map((file) => {
+      writeFileSync(file, Buffer.alloc(4096));
+      return losetup('--find', '--show', file);
+    });
+
+    try {
+      await reset(config, volumes);
+      await until('one device is left', () => devicesBelow(dir).length < 2);
+      assert.equal(devicesBelow(dir), [theirs]);
+    } finally {
+      for (const device of devicesBelow(dir)) losetup('--detach', device);
+      rmSync(dir, { recursive: true });
+    }
+  });
+}
 
 test.run();
