@@ -47,7 +47,7 @@ export const replicationGuards: GuardedFile[] = [
       ['a flush ignores the followers', 'Promise.all([own, responded])', 'own'],
       ['a flush ignores the local disk', 'this.#replica.sync().then(', 'Promise.resolve().then('],
       ['a flush ignores a joining replica', ', ...this.#joining]', ']'],
-      ['a writer outlives its term', 'record.term !== this.#term ||', ''],
+      ['a writer outlives its term', 'return term === this.#term &&', 'return'],
       ['a failed last mark ends the term with equal replicas', '() => true, () => false,', '() => true, () => true,'],
     ],
   ),
